@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/acl"
-	"millrace/broker/internal/fetch"
+	"millrace/broker/api/fetch"
+	"millrace/broker/protocol/wire"
 	"millrace/broker/replica"
 	"millrace/broker/replica/referral"
 	"millrace/broker/request"
-	"millrace/broker/view"
-	"millrace/broker/wire"
+	"millrace/broker/request/view"
+	"millrace/broker/security/acl"
 	"millrace/netpoll"
 )
 

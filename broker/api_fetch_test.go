@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/internal/fetch"
+	"millrace/broker/api/fetch"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

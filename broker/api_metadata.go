@@ -3,10 +3,10 @@ package broker
 import (
 	"context"
 
-	"millrace/broker/acl"
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
-	"millrace/broker/topicname"
+	"millrace/broker/request/topicname"
+	"millrace/broker/security/acl"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -9,7 +9,7 @@ import (
 	"millrace/broker"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

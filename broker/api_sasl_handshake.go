@@ -3,7 +3,7 @@ package broker
 import (
 	"fmt"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -3,9 +3,9 @@ package broker
 import (
 	"context"
 
-	"millrace/broker/errcode"
+	"millrace/broker/coordinator/share"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
-	"millrace/broker/share"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

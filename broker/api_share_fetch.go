@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/acl"
-	"millrace/broker/errcode"
-	"millrace/broker/internal/fetch"
-	"millrace/broker/quota"
+	"millrace/broker/api/fetch"
+	"millrace/broker/coordinator/share"
+	"millrace/broker/coordinator/share/delivery"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
-	"millrace/broker/share"
-	"millrace/broker/share/delivery"
-	"millrace/engine/cadence"
+	"millrace/broker/security/acl"
+	"millrace/broker/security/quota"
+	"millrace/internal/cadence"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -4,10 +4,10 @@ import (
 	"regexp"
 	"slices"
 
-	"millrace/broker/adminapi"
-	"millrace/broker/errcode"
+	"millrace/broker/api/adminapi"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/wire"
 	"millrace/broker/request"
-	"millrace/broker/wire"
 	"millrace/netpoll"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"millrace/broker/audit"
-	"millrace/broker/errcode"
-	"millrace/broker/internal/promtext"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
+	"millrace/broker/request/audit"
+	"millrace/internal/promtext"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/audit"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/request/audit"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -3,8 +3,8 @@ package broker_test
 import (
 	"testing"
 
-	"millrace/broker/topicname"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/request/topicname"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/errcode"
-	"millrace/broker/topicname"
-	"millrace/broker/view"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/request/topicname"
+	"millrace/broker/request/view"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/certwatch"
-	"millrace/broker/membership"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/cluster/certwatch"
+	"millrace/broker/cluster/membership"
+	"millrace/internal/testkit/testcluster"
 )
 
 func TestExpiryIsLoggedBeforeAndAtTheEnd(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/certs"
+	"millrace/broker/api/listener"
 	"millrace/broker/config"
-	"millrace/broker/listener"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/security/certs"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -13,15 +13,15 @@ import (
 	"time"
 
 	"millrace/broker"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/coordinator"
-	"millrace/broker/membership"
-	"millrace/broker/recordlog"
-	"millrace/broker/topicname"
+	"millrace/broker/coordinator/recordlog"
+	"millrace/broker/request/topicname"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
-	"millrace/tools/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/clients"
+	"millrace/broker/monitor/clients"
 )
 
 // watchClients watches the cluster for a request, whose worker does not count meanwhile.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 	"millrace/engine/disk/simclock"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

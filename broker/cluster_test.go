@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"millrace/broker"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
-	"millrace/broker/membership"
 	"millrace/engine/disk"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

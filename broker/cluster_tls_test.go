@@ -7,9 +7,9 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 )
 
 // nodeTLS are the certificates of a test's nodes on the cluster port: one for all of them, which trusts itself.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 )
 
 // said collects what brokers log while they stop.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/errcode"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

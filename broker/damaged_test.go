@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/engine"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

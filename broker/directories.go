@@ -1,8 +1,8 @@
 package broker
 
 import (
+	"millrace/broker/api/logdirs"
 	"millrace/broker/config"
-	"millrace/broker/logdirs"
 	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/offline"

@@ -3,14 +3,14 @@ package broker
 import (
 	"context"
 
-	"millrace/broker/adminapi"
-	"millrace/broker/coordinatorapi"
-	"millrace/broker/delegation"
-	"millrace/broker/errcode"
-	"millrace/broker/logdirs"
-	"millrace/broker/partitionapi"
+	"millrace/broker/api/adminapi"
+	"millrace/broker/api/coordinatorapi"
+	"millrace/broker/api/delegation"
+	"millrace/broker/api/logdirs"
+	"millrace/broker/api/partitionapi"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/wire"
 	"millrace/broker/request"
-	"millrace/broker/wire"
 	"millrace/netpoll"
 	"millrace/raft"
 

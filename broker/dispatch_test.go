@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

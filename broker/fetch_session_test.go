@@ -3,7 +3,7 @@ package broker_test
 import (
 	"testing"
 
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,10 +9,10 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/mirror"
-	mirrorapi "millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/broker/tier/store"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

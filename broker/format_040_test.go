@@ -9,13 +9,13 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/mirror"
-	mirrorapi "millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/broker/tier/store"
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

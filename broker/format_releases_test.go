@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -5,7 +5,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/producer"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 )
 
 // TestDirectoryWithAnEndedTransactionIsServed: testdata/transactions.tgz is what an engine left that was stopped when the marker at offset 1 was not

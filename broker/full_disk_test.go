@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/errcode"
-	"millrace/broker/replication"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/replica/replication"
 	"millrace/engine"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -3,9 +3,9 @@ package broker
 import (
 	"context"
 
-	"millrace/broker/internal/heal"
-	"millrace/broker/membership"
-	"millrace/engine/cadence"
+	"millrace/broker/cluster/heal"
+	"millrace/broker/cluster/membership"
+	"millrace/internal/cadence"
 )
 
 // openHealer starts the search for damage and its repair, once the partitions have applied their first image.

@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/wire/requesttest"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
-	"millrace/tools/testkit/testseed"
+	"millrace/broker/protocol/wire/requesttest"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
+	"millrace/internal/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -3,8 +3,8 @@ package broker
 import (
 	"slices"
 
+	"millrace/broker/protocol/wire"
 	"millrace/broker/replica/referral"
-	"millrace/broker/wire"
 	"millrace/raft"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/view"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/request/view"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -9,13 +9,13 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
-	"millrace/broker/errcode"
-	"millrace/broker/group"
-	"millrace/broker/topicname"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/request/topicname"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

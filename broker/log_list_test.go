@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/logging"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/logging"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"reflect"
 
-	"millrace/broker/audit"
-	"millrace/broker/auth"
-	"millrace/broker/errcode"
-	"millrace/broker/wire"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/wire"
+	"millrace/broker/request/audit"
+	"millrace/broker/security/auth"
 	"millrace/netpoll"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

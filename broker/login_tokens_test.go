@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/internal/admission"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/replica"
-	"millrace/broker/replication"
-	"millrace/broker/view"
+	"millrace/broker/replica/admission"
+	"millrace/broker/replica/replication"
+	"millrace/broker/request/view"
 	"millrace/netpoll"
 	"millrace/raft"
 )

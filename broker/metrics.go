@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"strconv"
 
-	"millrace/broker/internal/promtext"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
+	"millrace/internal/promtext"
 	"millrace/netpoll"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

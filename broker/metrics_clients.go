@@ -3,8 +3,8 @@ package broker
 import (
 	"io"
 
-	"millrace/broker/internal/promtext"
-	"millrace/broker/printable"
+	"millrace/internal/printable"
+	"millrace/internal/promtext"
 )
 
 // HiddenName is the value of labels that would name a user, a client id or an address on the protected admin address.

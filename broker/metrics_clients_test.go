@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 )
 
 // publicMetrics returns the metrics that anyone may read.

@@ -7,9 +7,9 @@ import (
 	"io"
 	"time"
 
-	"millrace/broker/internal/promtext"
-	"millrace/broker/printable"
 	"millrace/broker/replica"
+	"millrace/internal/printable"
+	"millrace/internal/promtext"
 )
 
 // WritePartitionMetrics writes, in Prometheus' text format, four metrics for each partition that this broker leads, and

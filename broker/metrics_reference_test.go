@@ -11,7 +11,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/tier/store"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 )
 
 // adminMetrics describes the metrics that the admin server adds to those of the broker.

@@ -2,12 +2,12 @@ package broker
 
 import (
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/txn"
 	"millrace/broker/mirror"
 	"millrace/broker/mirror/access"
 	"millrace/broker/mirror/groups"
 	"millrace/broker/mirror/link"
-	"millrace/broker/txn"
 )
 
 // newGroupCopier must be called when the admin handlers exist. The coordinators are created after it, because they ask it about groups.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"io"
 
-	"millrace/broker/internal/promtext"
 	"millrace/broker/mirror"
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/source"
 	"millrace/broker/mirror/survey"
+	"millrace/internal/promtext"
 	"millrace/raft"
 )
 

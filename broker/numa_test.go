@@ -7,8 +7,8 @@ import (
 
 	"millrace/broker"
 	"millrace/engine/numa"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"golang.org/x/sys/unix"
 )

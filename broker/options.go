@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"time"
 
-	"millrace/broker/adminapi"
+	"millrace/broker/api/adminapi"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
-	"millrace/broker/membership"
 	"millrace/broker/tier/store"
 	"millrace/engine"
 	"millrace/engine/dirs"

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"millrace/broker/group"
-	"millrace/broker/overview"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/monitor/overview"
 )
 
 // newOverview must be called when the partitions and the coordinators exist.

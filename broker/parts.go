@@ -1,15 +1,15 @@
 package broker
 
 import (
-	"millrace/broker/adminapi"
-	"millrace/broker/clients"
-	"millrace/broker/coordinatorapi"
-	"millrace/broker/delegation"
-	"millrace/broker/partitionapi"
-	"millrace/broker/producerid"
+	"millrace/broker/api/adminapi"
+	"millrace/broker/api/coordinatorapi"
+	"millrace/broker/api/delegation"
+	"millrace/broker/api/partitionapi"
+	"millrace/broker/api/producerid"
+	"millrace/broker/coordinator/share/deadletter"
+	"millrace/broker/coordinator/share/delivery"
+	"millrace/broker/monitor/clients"
 	"millrace/broker/replica"
-	"millrace/broker/share/deadletter"
-	"millrace/broker/share/delivery"
 	"millrace/engine"
 	"millrace/raft"
 )

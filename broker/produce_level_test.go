@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"millrace/broker/replica"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

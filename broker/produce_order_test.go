@@ -8,12 +8,12 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
+	"millrace/internal/testkit/testseed"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

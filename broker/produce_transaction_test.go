@@ -3,8 +3,8 @@ package broker_test
 import (
 	"testing"
 
-	"millrace/broker/errcode"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

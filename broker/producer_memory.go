@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"io"
 
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
-	"millrace/broker/internal/promtext"
-	"millrace/broker/logging"
-	"millrace/broker/membership"
-	"millrace/broker/wire"
+	"millrace/broker/protocol/wire"
 	"millrace/engine"
+	"millrace/internal/logging"
+	"millrace/internal/promtext"
 )
 
 // producerMemory connects the engines' memory for producers with its setting, the metrics, the status and the broker log.

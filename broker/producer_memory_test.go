@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/health"
+	"millrace/broker/monitor/health"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

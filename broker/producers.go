@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/producers"
-	"millrace/broker/wire"
+	"millrace/broker/monitor/producers"
+	"millrace/broker/protocol/wire"
 )
 
 // newWatcher must be called when the shards have their drivers.

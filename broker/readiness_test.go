@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

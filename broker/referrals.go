@@ -3,7 +3,7 @@ package broker
 import (
 	"errors"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica/referral"
 	"millrace/raft"
 )

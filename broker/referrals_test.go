@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/errcode"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

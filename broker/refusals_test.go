@@ -3,11 +3,11 @@ package broker_test
 import (
 	"testing"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 )
 
 // TestRefusedClientsAreTold: they see a closed connection and try again for ever, so the log says why, and not each time.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 )
 
 func TestTheStatusAndAMetricHaveTheRelease(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"millrace/engine"
 	"millrace/engine/format"
 	"millrace/engine/offline"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/testcluster"
 )
 
 // repairDir repairs a data directory, whatever that costs.

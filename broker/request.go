@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/clients"
-	"millrace/broker/quota"
-	"millrace/broker/wire"
+	"millrace/broker/monitor/clients"
+	"millrace/broker/protocol/wire"
+	"millrace/broker/security/quota"
 	"millrace/netpoll"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

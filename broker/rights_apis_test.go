@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/acl"
-	"millrace/broker/coordinatorapi"
-	"millrace/broker/errcode"
+	"millrace/broker/api/coordinatorapi"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
+	"millrace/broker/security/acl"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

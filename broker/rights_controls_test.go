@@ -5,8 +5,8 @@ package broker_test
 import (
 	"testing"
 
-	"millrace/broker/errcode"
-	"millrace/engine/disabledrules"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/disabledrules"
 )
 
 // TestRightsNoticesEveryMissingRule leaves out one rule at a time. The checks of TestRevokedRightsCount must notice it.

@@ -3,8 +3,8 @@ package broker
 import (
 	"errors"
 
-	"millrace/broker/group"
-	mirrorapi "millrace/broker/mirror/api"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/broker/request"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -1,10 +1,10 @@
 package broker
 
 import (
-	"millrace/broker/acl"
-	"millrace/broker/coordinatorapi"
-	"millrace/broker/errcode"
+	"millrace/broker/api/coordinatorapi"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
+	"millrace/broker/security/acl"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

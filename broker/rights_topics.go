@@ -1,11 +1,11 @@
 package broker
 
 import (
-	"millrace/broker/acl"
-	"millrace/broker/auth"
 	"millrace/broker/replica"
 	"millrace/broker/request"
-	"millrace/engine/disabledrules"
+	"millrace/broker/security/acl"
+	"millrace/broker/security/auth"
+	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

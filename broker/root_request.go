@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"millrace/broker/adminapi"
-	"millrace/broker/audit"
-	"millrace/broker/auth"
+	"millrace/broker/api/adminapi"
 	"millrace/broker/request"
+	"millrace/broker/request/audit"
+	"millrace/broker/security/auth"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

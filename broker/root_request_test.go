@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

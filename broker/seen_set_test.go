@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/view"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/request/view"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

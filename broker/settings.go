@@ -8,7 +8,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/replica"
-	"millrace/broker/topicname"
+	"millrace/broker/request/topicname"
 	"millrace/engine/batch"
 	"millrace/raft"
 )

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/coordinator/share"
+	"millrace/broker/coordinator/share/delivery"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/request"
-	"millrace/broker/share"
-	"millrace/broker/share/delivery"
-	"millrace/engine/cadence"
+	"millrace/internal/cadence"
 	"millrace/netpoll"
 )
 

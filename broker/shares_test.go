@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/group"
-	"millrace/broker/share"
-	"millrace/broker/share/delivery"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/share"
+	"millrace/broker/coordinator/share/delivery"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/internal/admission"
-	"millrace/broker/internal/promtext"
+	"millrace/broker/replica/admission"
 	"millrace/engine"
 	"millrace/engine/disk"
+	"millrace/internal/promtext"
 )
 
 func (b *Broker) newAdmission(shards []*engine.Shard) *admission.Admission {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/internal/admission"
+	"millrace/broker/replica/admission"
 	"millrace/engine/disk"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

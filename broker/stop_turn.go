@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"millrace/broker/membership"
-	"millrace/broker/stopturn"
+	"millrace/broker/cluster/membership"
+	"millrace/broker/cluster/stopturn"
 )
 
 // AwaitTurnToStop returns when the other nodes can do without this broker, or when ctx ends. The broker serves meanwhile.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 )
 
 func TestNodesThatAreAskedToStopAtOnceTakeTurns(t *testing.T) {

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"testing"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/engine/offline"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

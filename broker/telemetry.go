@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"millrace/broker/config"
-	"millrace/broker/errcode"
+	"millrace/broker/monitor/telemetry"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
-	"millrace/broker/telemetry"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/errcode"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"millrace/broker/config"
-	"millrace/broker/internal/admission"
-	"millrace/broker/internal/promtext"
-	"millrace/broker/replication"
+	"millrace/broker/replica/admission"
+	"millrace/broker/replica/replication"
 	"millrace/engine"
+	"millrace/internal/promtext"
 	"millrace/netpoll"
 	"millrace/raft/transport"
 )

@@ -7,7 +7,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"time"
 
-	"millrace/broker/clients"
 	"millrace/broker/config"
-	"millrace/broker/quota"
+	"millrace/broker/monitor/clients"
+	"millrace/broker/security/quota"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

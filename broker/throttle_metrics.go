@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/internal/promtext"
-	"millrace/broker/printable"
-	"millrace/broker/quota"
 	"millrace/broker/request"
+	"millrace/broker/security/quota"
+	"millrace/internal/printable"
+	"millrace/internal/promtext"
 )
 
 // throttledSeriesMax limits the clients in the metrics.

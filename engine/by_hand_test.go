@@ -5,7 +5,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/teardown"
 )
 
 // byHand are the options of a small engine on a simulated disk without threads: the test calls Step, StepBackground and StepClock.

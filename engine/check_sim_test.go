@@ -13,10 +13,10 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/internal/window"
 	"millrace/engine/offline"
-	"millrace/engine/window"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testseed"
 )
 
 var checkSeeds = flag.Int("check.seeds", 60, "seeds of the checks of simulated directories")

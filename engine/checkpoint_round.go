@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/checkpoint"
 	"millrace/engine/internal/gate"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
 )
 
 // A round makes WAL files free: it moves what they hold to segments, flushes those and names them in the checkpoint.

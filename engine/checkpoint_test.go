@@ -13,7 +13,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/engine/producer"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestLogIDsAreNeverReused: also when the process dies between an opening, which writes a new checkpoint, and the

@@ -9,9 +9,9 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/internal/checkpoint"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // checkpointer is the thread of a shard that makes moved batches durable, writes checkpoints, and makes and frees WAL files.

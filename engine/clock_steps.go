@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // clockSteps keeps a wrong clock from deleting records. If the clock is set forward by a year, by a wrong time server

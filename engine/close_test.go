@@ -8,7 +8,7 @@ import (
 
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // closeInTime stops an engine whose stop may take as long as it wants, but not for ever.

@@ -4,11 +4,11 @@ import (
 	"fmt"
 
 	"millrace/engine/capacity"
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/internal/gate"
 	"millrace/engine/internal/wal"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
 )
 
 // Two groups are in flight, so that one is written while the one before it is flushed. In a kept file that leaves the device idle,

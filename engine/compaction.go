@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/engine/compact"
-	"millrace/engine/segments"
+	"millrace/engine/internal/compact"
+	"millrace/engine/internal/segments"
 )
 
 // CleanerOptions bound what compaction may use of the machine.

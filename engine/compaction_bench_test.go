@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/engine/compact"
-	"millrace/tools/testkit/must"
+	"millrace/engine/internal/compact"
+	"millrace/internal/testkit/must"
 )
 
 var compactionKeys = flag.Int("compaction.keys", 1_000_000, "distinct keys of the large case of BenchmarkCompaction")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // putRaw appends a batch without remembering its records.

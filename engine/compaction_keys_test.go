@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"millrace/engine/batch"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestKeysOfABatchCountAsAWhole: a batch whose last record cannot be read replaces no record, however many keys come before.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/engine/compact"
-	"millrace/tools/testkit/testseed"
+	"millrace/engine/internal/compact"
+	"millrace/internal/testkit/testseed"
 )
 
 // values returns a batch of about 10 KB for each key.

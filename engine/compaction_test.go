@@ -18,16 +18,16 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/engine/compact"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/index"
+	"millrace/engine/internal/compact"
+	"millrace/engine/internal/window"
 	"millrace/engine/producer"
-	"millrace/engine/window"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testseed"
 )
 
 var dbg bool

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/engine/segments"
-	"millrace/tools/testkit/testseed"
+	"millrace/engine/internal/segments"
+	"millrace/internal/testkit/testseed"
 )
 
 // twinLog says what a compacted log holds, without segments, tables and files.

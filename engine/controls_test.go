@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // rareSeeds has the seed that has noticed a missing rule before, where the search for it is long.

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // The calls here find damage in a log's segments, and read around it. They block on files, and work on quarantined logs too.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // TestServiceGoesOnBesideDamage: what rots in WAL or checkpoint costs the logs that it hits. All others keep what they acknowledge from then on,

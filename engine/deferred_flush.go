@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
-	"millrace/engine/disabledrules"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
 )
 
 // sweep is the flush of commits that were acknowledged before they were flushed (flush.messages above 1). It runs

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"millrace/engine/format"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // trimmedLog returns a log that starts at offset 3, in the middle of its first segment. Offset i has the timestamp 100+i. One bit of

@@ -4,9 +4,9 @@ import (
 	"strconv"
 	"time"
 
-	"millrace/engine/cadence"
 	"millrace/engine/internal/gate"
 	"millrace/engine/numa"
+	"millrace/internal/cadence"
 )
 
 // DriverHooks are called on the driver thread of a shard, so that their owner can pass on at once what it has gathered

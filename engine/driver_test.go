@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/teardown"
 )
 
 // handDriven returns a log of an engine that works only when the test calls it, and that is at rest.

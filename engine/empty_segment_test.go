@@ -9,7 +9,7 @@ import (
 	"millrace/engine/format"
 
 	"millrace/engine/disk"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // beginEmptySegment lets a full disk refuse the first batch of a segment.

@@ -14,13 +14,13 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/engine/compact"
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/compact"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wakeup"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
 )
 
 // Engine is the logs of one data directory.

@@ -10,7 +10,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/disk"
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // testBatch builds a batch of count records.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"millrace/engine/format"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // Errors of appends and reads. The request cannot be served, now or ever; nothing is damaged.

@@ -8,8 +8,8 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/disk"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
 )
 
 // Source returns what Log.ReadIntact returns on another replica, or the same from the object store.

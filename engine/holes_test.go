@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"millrace/engine/batch"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // TestReadInAnOffsetHoleGoesOnBehindIt: from every offset between start and end a read returns the batch that holds it, or the next

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"millrace/engine/batch"
-	"millrace/engine/compact"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/engine/internal/compact"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // TestBackgroundWorkLeavesIdleLogsAlone holds the lock of an idle log, so that any work that visits the log stops.

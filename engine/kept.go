@@ -8,8 +8,8 @@ import (
 
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
 )
 
 // The kept log writes each large batch once. A busy shard writes its commits to kept files, which are not recycled, and the mover puts

@@ -11,7 +11,7 @@ import (
 
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // shorten cuts a file of the rig's disk.

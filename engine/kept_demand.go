@@ -7,8 +7,8 @@ import (
 
 	"millrace/engine/capacity"
 	"millrace/engine/internal/gate"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/tune"
-	"millrace/engine/segments"
 )
 
 // Consumers read short kept batches one by one, which is slower than reading a segment. Keeping them pays only where the disk could not

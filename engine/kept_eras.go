@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
 )
 
 // era is a run of a shard's kept files, with the segments that point into them. No segment points into two eras, so moving out the

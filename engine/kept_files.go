@@ -8,12 +8,12 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
 )
 
 // A move-out rewrites the segments of an era as ordinary ones, so that its kept files can be deleted. It serves erasure and switching

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/gate"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
 )
 
 // The puncher frees the dead blocks of retired kept files. A pass lists the retired files of one era, then reads all stubs of its

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // Deleted records leave dead bytes in kept files that other segments still need. The reclaimer's thread gets them back in two ways.

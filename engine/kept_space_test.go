@@ -12,10 +12,10 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
 	"millrace/engine/offline"
-	"millrace/engine/segments"
-	"millrace/engine/window"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // withoutHoles makes the rig's filesystem one that cannot punch holes.

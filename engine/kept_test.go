@@ -21,7 +21,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/internal/wal"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/teardown"
 )
 
 // keptRig is an engine without threads on a simulated disk of 512 MiB. Its files have 1 MiB, and its eras 16 of them.

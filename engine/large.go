@@ -11,7 +11,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
 	"millrace/engine/internal/wal"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // A batch that fits into no commit goes to the WAL in parts.

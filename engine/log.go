@@ -6,13 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/engine/compact"
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/index"
+	"millrace/engine/internal/compact"
 	"millrace/engine/internal/ring"
+	"millrace/engine/internal/segments"
 	"millrace/engine/producer"
-	"millrace/engine/segments"
 )
 
 // Log is one partition's log on this node. All methods are safe for concurrent use; those that block say so.

@@ -8,7 +8,7 @@ import (
 
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 type (

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"millrace/engine/batch"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // OffsetForTimestamp returns the first record whose timestamp is at or after ts: its

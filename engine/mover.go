@@ -6,8 +6,8 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/internal/gate"
 	"millrace/engine/internal/ring"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
 )
 
 // mover copies a log's durable records from the ring into its stable state: it appends batches to segments and applies

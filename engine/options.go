@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"millrace/engine/compact"
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/engine/window"
+	"millrace/engine/internal/compact"
+	"millrace/engine/internal/window"
 )
 
 // TopicID is a topic's unique id (KIP-516).

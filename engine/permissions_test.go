@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestOtherUsersCannotReadWhatTheEngineCreates(t *testing.T) {

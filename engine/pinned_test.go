@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // Everything in the ring is in segments, too, and readers hold all of it. Who waits for room hears of it when they let go.

@@ -10,7 +10,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // offer appends a batch of 16 KiB to the first log, and gives no thread a turn unless the append needs room.

@@ -10,7 +10,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/producer"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"millrace/engine/disk"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
 )
 
 // A purge erases the records that were deleted on request, which must not wait for KeepOptions.EraseAfter as those of retention do. One

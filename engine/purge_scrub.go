@@ -12,8 +12,8 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/gate"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/segments"
+	"millrace/engine/internal/window"
 )
 
 // The scrubber ends a purge (purge.go). It replaces the segment in which a log starts by a copy without the deleted batches. Then it

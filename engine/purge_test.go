@@ -10,7 +10,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/internal/wal"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // purgeRig has three logs without retention. The value that is to be erased is in the last one.

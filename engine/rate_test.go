@@ -6,7 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/teardown"
 )
 
 // largeDisk reports a size of 4 TiB, and the free space that a test sets.

@@ -7,11 +7,11 @@ import (
 	"math"
 	"slices"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
+	"millrace/internal/disabledrules"
 )
 
 // recovery restores a shard. It reads the checkpoint, replays the WAL from the replay LSN and flushes everything that

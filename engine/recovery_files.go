@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // verifyFiles checks that the files that the checkpoint names exist and are long enough. Their content is checked when it is read.

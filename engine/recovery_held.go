@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/wal"
+	"millrace/internal/disabledrules"
 )
 
 // Replay applies nothing to a quarantined log, and the rounds that follow would free the WAL files with its intact records. So such a

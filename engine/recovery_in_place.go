@@ -9,7 +9,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/renew"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // Version 0.2.0 wrote large batches straight into their segment, and the WAL got an in-place record that says where they are. Recovery

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"millrace/engine/format"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
 )
 
 // loadKept lists the kept files and rebuilds the eras from the segments of the checkpoint.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
+	"millrace/internal/disabledrules"
 )
 
 // partBatch is the large batch whose parts are being replayed. A shard writes one at a time, so there is only one.

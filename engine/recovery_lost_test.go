@@ -14,7 +14,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // The batches of a lostRig. Each has one record, so its number is its offset.

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
 	"millrace/engine/internal/wal"
+	"millrace/internal/disabledrules"
 )
 
 // replayAll walks the WAL files in order.

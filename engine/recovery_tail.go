@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/renew"
 	"millrace/engine/internal/wal"
+	"millrace/internal/disabledrules"
 )
 
 // tailCommit is a commit and where it was read. The tail can span files: the first commits of a kept file are sealed before the

@@ -14,7 +14,7 @@ import (
 	"millrace/engine/format"
 	"millrace/engine/internal/wal"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // unflushedTail is a disk on which many written, unflushed and acknowledged commits were left behind, with the batches by offset, the

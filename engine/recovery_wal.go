@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/wal"
+	"millrace/internal/disabledrules"
 )
 
 // openFiles opens and locks all WAL files of the shard and reads their headers.

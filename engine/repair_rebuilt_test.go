@@ -11,8 +11,8 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/waltail"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/waltail"
 )
 
 // TestRebuiltLogHidesNoDamagedSegment damages a checkpoint without a copy, and the last batch of a segment that the WAL no longer has.

@@ -8,7 +8,7 @@ import (
 
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestRepairMissesNoCommitOfAnEmptyKeptFile: the power goes when a kept file has its header and no commit yet. The next opening

@@ -14,7 +14,7 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // writeIn appends batches of a leader epoch to partition 0.

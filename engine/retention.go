@@ -10,7 +10,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/disk"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // retentionTick is the longest interval between two applications of retention.bytes. A fast producer fills a disk within minutes.

@@ -4,9 +4,9 @@ import (
 	"runtime"
 	"time"
 
-	"millrace/engine/cadence"
 	"millrace/engine/internal/ring"
 	"millrace/engine/numa"
+	"millrace/internal/cadence"
 )
 
 // CacheOptions say how much memory may hold records that have left the ring.

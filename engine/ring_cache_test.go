@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
 )
 
 // cacheRig is a log whose shard has a ring of 4 MiB and a cache.

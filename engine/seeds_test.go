@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 func init() {

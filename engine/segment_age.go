@@ -5,7 +5,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/internal/ring"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // segment.ms and max.compaction.lag.ms count from the arrival of a segment's first batch. The log knows that time only for batches that

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/engine/compact"
-	"millrace/tools/testkit/must"
+	"millrace/engine/internal/compact"
+	"millrace/internal/testkit/must"
 )
 
 // TestAgeSurvivesRestartsAndMoves: a value and its tombstone arrive, and 50 minutes later something happens to them. A limit of an hour

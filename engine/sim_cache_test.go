@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"millrace/engine/internal/ring"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // simCache is what the simulation has for the cache and its readers.

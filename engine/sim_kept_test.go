@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"millrace/engine/format"
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
-	"millrace/engine/window"
-	"millrace/tools/testkit/testseed"
+	"millrace/engine/internal/window"
+	"millrace/internal/testkit/testseed"
 )
 
 // chooseKeeping sets what the next opening keeps. Eras have a few files, and erasure comes within seconds or hours.

@@ -17,14 +17,14 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/internal/wal"
-	"millrace/engine/window"
-	"millrace/tools/testkit/testseed"
+	"millrace/engine/internal/window"
+	"millrace/internal/disabledrules"
+	"millrace/internal/testkit/testseed"
 )
 
 var simSeeds = flag.Int("sim.seeds", 2000, "seeds of the crash simulation")

@@ -5,7 +5,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // The simulation has one thread. Where the engine has several, what one of them does in the middle of another's work is done when

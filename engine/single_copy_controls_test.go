@@ -5,7 +5,7 @@ package engine
 import (
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 func TestMissingRulesOfASingleCopyAreNoticed(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
 )
 
 // singleCopy is a directory on a simulated disk with the partitions of topic t, and what they have acknowledged.

@@ -11,7 +11,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // scantFS is the machine's filesystem, which a test lets run out of inodes or bytes.

@@ -12,9 +12,9 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
+	"millrace/engine/internal/window"
 	"millrace/engine/offline"
-	"millrace/engine/window"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // smallDisk opens an engine on a disk with so many bytes of room, and returns a function that lets a second pass.

@@ -8,8 +8,8 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/testkit/loopfs"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/loopfs"
+	"millrace/internal/testkit/must"
 )
 
 // Earlier releases punched short holes without a bound. A move-out needs a new file to undo them.

@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/engine/compact"
 	"millrace/engine/disk"
-	"millrace/engine/segments"
+	"millrace/engine/internal/compact"
+	"millrace/engine/internal/segments"
 )
 
 // shardStats are a shard's counters.

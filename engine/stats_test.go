@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // A device that hangs shows in FlushAge while nothing else has noticed: here the driver does not look for completions.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"millrace/engine/disk"
-	"millrace/engine/segments"
+	"millrace/engine/internal/segments"
 )
 
 // giveWayLooks is the number of retentionLooks between two passes of giveWay. The space of a dropped segment returns only

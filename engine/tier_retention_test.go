@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestARecordFromTheFutureKeepsNoLocalCopies(t *testing.T) {

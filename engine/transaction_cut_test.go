@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/engine/batch"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestCutOfAnAbortMarkerOpensItsTransactionAgain: the leader's next marker would else end nothing, and a read_committed consumer of this

@@ -9,7 +9,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/producer"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // txnLog is a log with transactions of producer 7 by the older protocol: all in epoch 0.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"millrace/engine/batch"
-	"millrace/engine/compact"
 	"millrace/engine/format"
-	"millrace/engine/segments"
-	"millrace/tools/testkit/must"
+	"millrace/engine/internal/compact"
+	"millrace/engine/internal/segments"
+	"millrace/internal/testkit/must"
 )
 
 func hourOfRetention(t *testing.T) *compactionSim {

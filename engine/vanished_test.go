@@ -8,8 +8,8 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
 )
 
 // writeOne appends a batch to a new log, and waits until it is durable.

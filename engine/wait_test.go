@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // noSegments is a file system without room for segments.

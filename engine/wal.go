@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"millrace/engine/internal/wal"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // initWAL gives the shard a WAL without files, once walDir is known.

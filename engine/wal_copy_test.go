@@ -13,7 +13,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // walCopies is a data directory with its WAL elsewhere, and room for copies beside it.

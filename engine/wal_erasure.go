@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/engine/internal/segments"
 	"millrace/engine/internal/wal"
-	"millrace/engine/segments"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // Erasure bounds by KeepOptions.EraseAfter how long a shard's own files hold records that the logs have deleted. New commits overwrite

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/loopfs"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/loopfs"
+	"millrace/internal/testkit/must"
 )
 
 func TestAnOpeningWarnsOfACopyOfHardLinks(t *testing.T) {

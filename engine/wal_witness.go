@@ -3,7 +3,7 @@ package engine
 import (
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // A commit is declared flushed by those behind it, and the damage that takes the end of a WAL takes them too. So the checkpoint, which is

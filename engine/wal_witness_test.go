@@ -10,7 +10,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/offline"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // put appends a batch with a value, and waits until it is durable.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // leaver is a peer that resets its connection, and the server's end of it.

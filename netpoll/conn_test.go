@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testseed"
 
 	"golang.org/x/sys/unix"
 )

@@ -3,7 +3,7 @@ package netpoll
 import (
 	"testing"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 func TestACounterSumsThePartsOfItsLoops(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 func TestDeferredTasksLeaveTheLoopToOthersAfterTheirShare(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testseed"
 )
 
 // The payload of a request to the twins: a kind, a seed, filler. The answer is

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // hooks is a Handler made of functions; nil ones do nothing.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 
 	"golang.org/x/sys/unix"
 )

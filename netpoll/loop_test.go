@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 func TestEmptyTurnsAreThoseWithoutProgress(t *testing.T) {

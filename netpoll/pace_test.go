@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // A connection that comes too soon is closed without an answer, and only after its time.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // folioServer answers a frame {count, size} with count ranges of size times 16 KiB, each from a folio of its own.

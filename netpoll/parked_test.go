@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // keepSending sends a frame until the connection is closed.

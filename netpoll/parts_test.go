@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 type netipAddr = netip.Addr

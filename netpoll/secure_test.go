@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 
 	"golang.org/x/sys/unix"
 )

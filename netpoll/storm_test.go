@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"millrace/internal/rush"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // busyServer is a server with TLS and one place for handshakes, which the test can take.

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Limits of the metadata. They bound the memory that clients can use up on every replica. A command that would exceed

@@ -3,7 +3,7 @@ package raft
 import (
 	"maps"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 func (m *Image) registerBroker(c *RegisterBroker, r *Result) { m.register(c, nil, r) }

@@ -3,7 +3,7 @@ package raft
 import (
 	"slices"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 const (

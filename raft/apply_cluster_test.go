@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // newCluster is a world of the newest level with brokers 1 to n, each with its raft replica.

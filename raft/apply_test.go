@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // world is an image and the index of its next command.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // largeImage has topics x partitions partitions on three brokers.

@@ -3,10 +3,10 @@ package raft
 import (
 	"testing"
 
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcalls"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {

@@ -16,12 +16,12 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/internal/testkit/elector"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/elector"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
-	"millrace/tools/testkit/testseed"
 )
 
 // group is a cluster of real nodes in one process, over a network that can be cut and simulated disks.

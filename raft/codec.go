@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"millrace/raft/varint"
+	"millrace/internal/varint"
 )
 
 // ErrDecode is wrapped by every decoder's error: the bytes are not what an encoder wrote.

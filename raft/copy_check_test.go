@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestACopyThatAdvertisesTheOriginalDoesNotOpen(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // crowdedFS has no descriptor for every other attempt to open a snapshot, while crowded is set.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // Whoever asks a node while it closes is answered or refused, and is never in a call of a host that closes: the race

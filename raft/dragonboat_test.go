@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/errors/oserror"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // The test runs itself again in the directory, as a user other than root.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"millrace/engine/disk/simdisk"
+	"millrace/internal/testkit/must"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/must"
 )
 
 // waitLines passes on the lines in which a node says for whom it waits.

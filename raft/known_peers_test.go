@@ -7,7 +7,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestPeersAreRememberedThroughAPowerCut: a voter may be wiped while those who have met it are down, too.

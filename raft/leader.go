@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"millrace/engine/cadence"
+	"millrace/internal/cadence"
 )
 
 // Leader is the leader of the metadata's raft group, as far as this node knows.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // network joins the nodes of a test: loopback connections under logical names, that can be cut, or swallow what is

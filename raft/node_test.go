@@ -19,9 +19,9 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
 	"millrace/raft/logdb"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
 )
 
 func openTest(t *testing.T, o Options) *Node {

@@ -3,7 +3,7 @@ package raft
 import (
 	"slices"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // AlterOffline is a broker's report about its data directories. The broker compares each image with its directories

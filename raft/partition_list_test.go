@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // TestPartitionListIsASlice compares the list with a slice through random changes, old versions included.

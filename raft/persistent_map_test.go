@@ -5,7 +5,7 @@ import (
 	"maps"
 	"testing"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 func trieMap[K comparable, V any](t trie[K, V]) map[K]V {

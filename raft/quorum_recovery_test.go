@@ -10,9 +10,9 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
 )
 
 // stopped opens what a stopped node left.

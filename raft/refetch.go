@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
+	"millrace/internal/disabledrules"
 	"millrace/raft/transport"
 )
 

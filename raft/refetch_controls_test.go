@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 func TestReturnOfAForgottenReplicaIsNoticed(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // refetched returns a cluster whose node 3 has lost its log, and was repaired and started.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // behindSnapshot returns a group whose stopped node 2 needs the snapshot of node 1, which has several chunks and is the last entry.

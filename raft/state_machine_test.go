@@ -8,7 +8,7 @@ import (
 	"io"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 
 	"github.com/lni/dragonboat/v4/statemachine"
 )

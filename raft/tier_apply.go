@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // withoutVote returns a group whose node 3 is stopped and has lost its vote.

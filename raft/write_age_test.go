@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // On a node without producers, only the raft log shows that the disk hangs.

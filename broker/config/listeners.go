@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 )
 
 // Listener is one address of listeners or advertised.listeners.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 )
 
 const (

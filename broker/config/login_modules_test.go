@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 )
 
 func TestLoginModulesOfLinesAndFiles(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"millrace/broker/textfile"
+	"millrace/internal/textfile"
 )
 
 // maxFileBytes limits the size of a configuration file.

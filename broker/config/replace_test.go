@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func settingsIn(text string) map[string]string {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 )
 
 // loginSettings has the settings of SASL and of client certificates, with Kafka's names and meanings.

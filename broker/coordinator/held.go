@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 )
 
 // ReplyTimeout is how long a reply waits for its records to be committed (Kafka: offsets.commit.timeout.ms).

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 )
 
 // A failed load is repeated after loadPause, and after twice as long each further time.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/engine/disabledrules"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/disabledrules"
 )
 
 // Options are the options of New.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 )
 
 // unwrittenStep is a step whose records wait for room in the log. That happens while producers are faster than the

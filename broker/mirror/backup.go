@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,13 +19,13 @@ import (
 // A broker that runs on a backup has this cluster's id, and an address proves nothing, because a node may have many. But each process
 // registers with a random incarnation id, and those of a backup's processes are not in this cluster's metadata.
 
-// identity responds to api.Request.Identify. A broker serves clients only after it has applied its own registration.
-func (s *Service) identity() (*api.Identity, error) {
+// identity responds to mirrorapi.Request.Identify. A broker serves clients only after it has applied its own registration.
+func (s *Service) identity() (*mirrorapi.Identity, error) {
 	me := s.o.Meta.Image().Broker(s.o.NodeID)
 	if me == nil {
 		return nil, errors.New("the node is not registered")
 	}
-	return &api.Identity{Incarnation: me.IncarnationID.String()}, nil
+	return &mirrorapi.Identity{Incarnation: me.IncarnationID.String()}, nil
 }
 
 // admitBackup checks that a source with this cluster's id is a running backup, and that the mirror only restores topics from it.
@@ -77,9 +77,9 @@ func (f requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response
 // checkForeign returns an error unless a broker is known to be no process of this cluster.
 func (s *Service) checkForeign(ctx context.Context, name string, broker requestor) error {
 	before := s.o.Meta.Image() // the process may be replaced right after its response
-	resp, err := api.Call(ctx, broker, api.Request{Identify: true})
+	resp, err := mirrorapi.Call(ctx, broker, mirrorapi.Request{Identify: true})
 	if resp.Identity == nil {
-		if resp.Error != "" && !resp.Denied || errors.Is(err, api.ErrUnsupported) {
+		if resp.Error != "" && !resp.Denied || errors.Is(err, mirrorapi.ErrUnsupported) {
 			err = errors.New("a backup must run on version 0.7.0 or newer")
 		}
 		return fmt.Errorf("%s has this cluster's id, and does not tell whether it is this cluster itself or runs on a backup: %w", name, err)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testkit/testcalls"
+	"millrace/internal/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {

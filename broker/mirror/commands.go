@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/acl"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/promote"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/broker/request"
+	"millrace/broker/security/acl"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,8 +21,8 @@ import (
 
 // Handle handles the mirror command in a DescribeCluster request. It returns nil if there is none.
 func (s *Service) Handle(ctx context.Context, rc *request.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
-	return api.Serve(req, func(r api.Request) (out api.Response, err error) {
-		ctx, cancel := context.WithTimeout(ctx, api.Timeout-20*time.Second) // a switch that fails must still be ended
+	return mirrorapi.Serve(req, func(r mirrorapi.Request) (out mirrorapi.Response, err error) {
+		ctx, cancel := context.WithTimeout(ctx, mirrorapi.Timeout-20*time.Second) // a switch that fails must still be ended
 		defer cancel()
 		ctx, cancel = s.untilDrain(ctx, 0)
 		defer cancel()
@@ -31,7 +31,7 @@ func (s *Service) Handle(ctx context.Context, rc *request.Context, req *kmsg.Des
 			operation, name = acl.Describe, "Describe"
 		}
 		if !s.o.Authorizer.Authorize(rc, operation, acl.Cluster, acl.ClusterName) {
-			return api.Response{Denied: true}, fmt.Errorf("the command needs the permission %s on the cluster", name)
+			return mirrorapi.Response{Denied: true}, fmt.Errorf("the command needs the permission %s on the cluster", name)
 		}
 		request.Uncounted(ctx, func() { out, err = s.command(ctx, r) })
 		if err != nil && s.life.Err() != nil {
@@ -41,7 +41,7 @@ func (s *Service) Handle(ctx context.Context, rc *request.Context, req *kmsg.Des
 	})
 }
 
-func (s *Service) command(ctx context.Context, r api.Request) (out api.Response, err error) {
+func (s *Service) command(ctx context.Context, r mirrorapi.Request) (out mirrorapi.Response, err error) {
 	if r.Identify {
 		out.Identity, err = s.identity()
 		return out, err
@@ -63,7 +63,7 @@ func (s *Service) command(ctx context.Context, r api.Request) (out api.Response,
 	case m == nil:
 		err = fmt.Errorf("there is no mirror %q; millrace mirror status lists the mirrors", r.Mirror)
 	case r.Status != nil:
-		out.Mirrors = []api.Status{s.status(ctx, m, *r.Status)}
+		out.Mirrors = []mirrorapi.Status{s.status(ctx, m, *r.Status)}
 	case r.Promote != nil:
 		out.Promoted, err = s.promote(ctx, m, *r.Promote)
 	case r.Stop != nil:
@@ -77,7 +77,7 @@ func (s *Service) command(ctx context.Context, r api.Request) (out api.Response,
 // reopenGrace is how long a node that shuts down tries to end its switch. Otherwise the controller's node does that later.
 const reopenGrace = time.Second
 
-func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) (*api.Promoted, error) {
+func (s *Service) promote(ctx context.Context, m *raft.Mirror, req mirrorapi.Promote) (*mirrorapi.Promoted, error) {
 	do := func(step step) func(context.Context, []string) error {
 		return func(ctx context.Context, topics []string) error {
 			return s.withCompanions(ctx, call{Step: step, Mirror: m.Name, Topics: topics})
@@ -126,7 +126,7 @@ func (s *Service) promote(ctx context.Context, m *raft.Mirror, req api.Promote) 
 }
 
 // noteUnverified describes the partitions that a forced switch has taken unverified, and stores them for later commands.
-func (s *Service) noteUnverified(ctx context.Context, m *raft.Mirror, losses []api.Loss, dryRun bool) (left []ledger.Entry) {
+func (s *Service) noteUnverified(ctx context.Context, m *raft.Mirror, losses []mirrorapi.Loss, dryRun bool) (left []ledger.Entry) {
 	var all []ledger.Loss
 	for _, l := range losses {
 		if l.Unverified {
@@ -151,12 +151,12 @@ func topicsRefusal(left []ledger.Entry, copyErr error) error {
 	return nil
 }
 
-func (s *Service) stop(ctx context.Context, m *raft.Mirror) (*api.Stopped, error) {
-	problems := s.status(ctx, m, api.Inquiry{}).Problems // the mirror may be gone afterwards
+func (s *Service) stop(ctx context.Context, m *raft.Mirror) (*mirrorapi.Stopped, error) {
+	problems := s.status(ctx, m, mirrorapi.Inquiry{}).Problems // the mirror may be gone afterwards
 	if err := s.o.View.Propose(ctx, raft.StopMirror{Name: m.Name}); err != nil {
 		return nil, err
 	}
-	out := &api.Stopped{LeftBehind: slices.DeleteFunc(problems, func(p api.Problem) bool { return !p.LeftBehind })}
+	out := &mirrorapi.Stopped{LeftBehind: slices.DeleteFunc(problems, func(p mirrorapi.Problem) bool { return !p.LeftBehind })}
 	for _, t := range s.o.Meta.Image().MirrorTopics(m.Name) {
 		if t.Mirrored() {
 			out.ReadOnly = append(out.ReadOnly, t.Name)

@@ -10,10 +10,10 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/mirror"
-	mirrorapi "millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

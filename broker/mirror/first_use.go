@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

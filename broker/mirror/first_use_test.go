@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
-	mirrorapi "millrace/broker/mirror/api"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,11 +10,11 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/mirror"
-	mirrorapi "millrace/broker/mirror/api"
 	"millrace/broker/mirror/ledger"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/engine/batch"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

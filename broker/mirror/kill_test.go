@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/mirror/api"
-	"millrace/tools/testkit/process"
-	"millrace/tools/testkit/testseed"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/process"
+	"millrace/internal/testkit/testseed"
 )
 
 // binary returns MILLRACE_BIN, or builds the broker.
@@ -96,8 +96,8 @@ func TestMirrorSwitchSurvivesKills(t *testing.T) {
 			if _, err := create.RequestWith(ctx, mirrorClient(t, from)); err != nil {
 				t.Fatal(err)
 			}
-			admin := mirrorClient(t, seeds, kgo.RequestTimeoutOverhead(api.Timeout))
-			if _, err := api.Call(ctx, admin, api.Request{Mirror: "old", Start: &api.Start{From: from, Forward: new(true)}}); err != nil {
+			admin := mirrorClient(t, seeds, kgo.RequestTimeoutOverhead(mirrorapi.Timeout))
+			if _, err := mirrorapi.Call(ctx, admin, mirrorapi.Request{Mirror: "old", Start: &mirrorapi.Start{From: from, Forward: new(true)}}); err != nil {
 				t.Fatal(err)
 			}
 			rng := testseed.Rand(t)
@@ -113,7 +113,7 @@ func TestMirrorSwitchSurvivesKills(t *testing.T) {
 
 func switchWhileKilling(ctx context.Context, t *testing.T, admin *kgo.Client, topic string, victim *process.Process, delay time.Duration) {
 	promote := func(dryRun bool) error {
-		_, err := api.Call(ctx, admin, api.Request{Mirror: "old", Promote: &api.Promote{Topics: []string{topic}, DryRun: dryRun}})
+		_, err := mirrorapi.Call(ctx, admin, mirrorapi.Request{Mirror: "old", Promote: &mirrorapi.Promote{Topics: []string{topic}, DryRun: dryRun}})
 		return err
 	}
 	persist := func(dryRun bool) {

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	mirrorapi "millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/acl"
-	mirrorapi "millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/security/acl"
 	"millrace/broker/tier"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

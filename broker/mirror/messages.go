@@ -3,8 +3,8 @@ package mirror
 import (
 	"time"
 
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft/calls"
 )
 
@@ -39,7 +39,7 @@ type call struct {
 type reply struct {
 	Node       int32
 	Partitions []copier.Partition
-	Report     api.Report
+	Report     mirrorapi.Report
 	Error      string
 	silent     bool // the node has not responded
 }

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/health"
 	"millrace/broker/mirror"
-	mirrorapi "millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
+	"millrace/broker/monitor/health"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"testing"
 
-	mirrorapi "millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
-	"millrace/broker/topicname"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/request/topicname"
 	"millrace/raft"
 	"millrace/raft/transport"
 )
@@ -54,12 +54,12 @@ func (s *Service) respond(ctx context.Context, c call) (out reply) {
 }
 
 // report returns what this node says about a mirror beside its partitions.
-func (s *Service) report(ctx context.Context, r *running, own copier.Report, offsets bool) api.Report {
+func (s *Service) report(ctx context.Context, r *running, own copier.Report, offsets bool) mirrorapi.Report {
 	s.mu.Lock()
-	out, err := api.Report{Problems: slices.Clone(own.Problems)}, r.topicsErr
+	out, err := mirrorapi.Report{Problems: slices.Clone(own.Problems)}, r.topicsErr
 	s.mu.Unlock()
 	if err != nil {
-		out.Problems = append(out.Problems, api.Problem{Text: "New topics, partitions and settings are not copied: " + err.Error()})
+		out.Problems = append(out.Problems, mirrorapi.Problem{Text: "New topics, partitions and settings are not copied: " + err.Error()})
 	}
 	for _, companion := range s.o.Companions {
 		companion.Report(ctx, r.mirror.Name, offsets, &out)

@@ -1,8 +1,8 @@
 package mirror
 
 import (
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/copier"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
 	"millrace/engine/batch"
 	"millrace/raft"

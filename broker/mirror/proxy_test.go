@@ -10,8 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	mirrorapi "millrace/broker/mirror/api"
-	"millrace/tools/testkit/must"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -13,7 +13,7 @@ import (
 	"millrace/broker/mirror/promote"
 	"millrace/broker/replica"
 	"millrace/broker/request"
-	"millrace/broker/view"
+	"millrace/broker/request/view"
 	"millrace/raft"
 	"millrace/raft/calls"
 )

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/errcode"
 	"millrace/broker/mirror"
-	mirrorapi "millrace/broker/mirror/api"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
 	"millrace/broker/mirror/topics"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
@@ -32,7 +32,7 @@ const patternsMax = 2000
 var errTooManyPatterns = fmt.Errorf("--topics: a mirror may have at most %d names; use wildcards", patternsMax)
 
 // changed returns a mirror as it is after a start. old is nil for a new one.
-func changed(name string, old *raft.Mirror, req *api.Start) (*raft.Mirror, error) {
+func changed(name string, old *raft.Mirror, req *mirrorapi.Start) (*raft.Mirror, error) {
 	m := raft.Mirror{Name: name}
 	if old != nil {
 		m = *old
@@ -86,7 +86,7 @@ func set[T any](to, from *T) {
 }
 
 // start creates, changes or resumes a mirror, and returns when its topics exist.
-func (s *Service) start(ctx context.Context, name string, old *raft.Mirror, req *api.Start) (*api.Started, error) {
+func (s *Service) start(ctx context.Context, name string, old *raft.Mirror, req *mirrorapi.Start) (*mirrorapi.Started, error) {
 	m, err := changed(name, old, req)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (s *Service) start(ctx context.Context, name string, old *raft.Mirror, req 
 	if err != nil {
 		return nil, err
 	}
-	out := &api.Started{Created: old == nil, SourceClusterID: m.SourceClusterID}
+	out := &mirrorapi.Started{Created: old == nil, SourceClusterID: m.SourceClusterID}
 	for _, t := range found.Topics {
 		out.Topics, out.Partitions = append(out.Topics, t.Name), out.Partitions+t.Partitions
 	}
@@ -129,9 +129,9 @@ func (s *Service) start(ctx context.Context, name string, old *raft.Mirror, req 
 	left, err := s.copyTopics(ctx, syncer)
 	switch {
 	case err != nil && req.DryRun:
-		out.Problems = []api.Problem{{Text: "The topics could not be created: " + err.Error()}}
+		out.Problems = []mirrorapi.Problem{{Text: "The topics could not be created: " + err.Error()}}
 	case err != nil:
-		out.Problems = []api.Problem{{Text: "The topics are not created yet: " + err.Error(), Next: "The mirror keeps trying."}}
+		out.Problems = []mirrorapi.Problem{{Text: "The topics are not created yet: " + err.Error(), Next: "The mirror keeps trying."}}
 	}
 	img := s.o.Meta.Image()
 	var switched []string
@@ -143,14 +143,14 @@ func (s *Service) start(ctx context.Context, name string, old *raft.Mirror, req 
 	out.Problems = slices.Concat(out.Problems, ledger.Problems(left), unmatched(req.Topics, slices.Concat(out.Topics, switched), left))
 	for _, t := range mirrored {
 		if t.Mirrored() && !m.Selects(t.Name) {
-			out.Problems = append(out.Problems, api.Problem{Topic: t.Name, Text: t.Name + " is left out, but its copy has begun and goes on.", Next: "To end it: millrace topic delete " + t.Name, Notice: true})
+			out.Problems = append(out.Problems, mirrorapi.Problem{Topic: t.Name, Text: t.Name + " is left out, but its copy has begun and goes on.", Next: "To end it: millrace topic delete " + t.Name, Notice: true})
 		}
 	}
 	return out, nil
 }
 
 // survey adds the survey of a dry run to its outcome.
-func (s *Service) survey(ctx context.Context, source link.Source, m *raft.Mirror, out *api.Started) error {
+func (s *Service) survey(ctx context.Context, source link.Source, m *raft.Mirror, out *mirrorapi.Started) error {
 	if s.o.Survey == nil {
 		return nil
 	}
@@ -162,11 +162,11 @@ func (s *Service) survey(ctx context.Context, source link.Source, m *raft.Mirror
 }
 
 // unmatched returns a notice for each pattern that matches neither a topic of the mirror nor one that is left behind.
-func unmatched(patterns, names []string, left []ledger.Entry) (notices []api.Problem) {
+func unmatched(patterns, names []string, left []ledger.Entry) (notices []mirrorapi.Problem) {
 	for _, p := range patterns {
 		named := func(topic string) bool { return topic != "" && raft.MatchTopic([]string{p}, topic) }
 		if p[0] != '!' && !slices.ContainsFunc(names, named) && !slices.ContainsFunc(left, func(e ledger.Entry) bool { return named(e.Topic) }) {
-			notices = append(notices, api.Problem{Text: fmt.Sprintf("The source shows no topic %s to the mirror's user.", p), Next: "It is copied as soon as it appears.", Notice: true})
+			notices = append(notices, mirrorapi.Problem{Text: fmt.Sprintf("The source shows no topic %s to the mirror's user.", p), Next: "It is copied as soon as it appears.", Notice: true})
 		}
 	}
 	return notices
@@ -233,7 +233,7 @@ const onlyAtSource = " Until that is done, only the source has them."
 
 // acceptLosses drops what stands in the way of the copy, and says what. The ledger has each loss before its records are
 // dropped. list has the topics of the source.
-func (s *Service) acceptLosses(ctx context.Context, m *raft.Mirror, list []topics.Topic, req *api.Start) (accepted []string, err error) {
+func (s *Service) acceptLosses(ctx context.Context, m *raft.Mirror, list []topics.Topic, req *mirrorapi.Start) (accepted []string, err error) {
 	shown := map[string]topics.Topic{}
 	for _, t := range list {
 		shown[t.Name] = t

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
@@ -22,7 +22,7 @@ func TestStartAddsToTheSelection(t *testing.T) {
 		{"a b", "!a", false, "b"},
 		{"a", "b", true, "a"},
 	} {
-		m, err := changed("old", &raft.Mirror{Bootstrap: []string{"k:1"}, Topics: strings.Fields(c.have)}, &api.Start{Topics: strings.Fields(c.add), AcceptLoss: c.acceptLoss})
+		m, err := changed("old", &raft.Mirror{Bootstrap: []string{"k:1"}, Topics: strings.Fields(c.have)}, &mirrorapi.Start{Topics: strings.Fields(c.add), AcceptLoss: c.acceptLoss})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -34,7 +34,7 @@ func TestStartAddsToTheSelection(t *testing.T) {
 
 func TestStartRefusesBadInput(t *testing.T) {
 	from := []string{"k:1"}
-	for want, req := range map[string]api.Start{
+	for want, req := range map[string]mirrorapi.Start{
 		"--from":       {},
 		"no topic":     {From: from, Topics: []string{"a", ""}},
 		"wildcards *":  {From: from, Topics: []string{"[a"}},
@@ -45,17 +45,17 @@ func TestStartRefusesBadInput(t *testing.T) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}
-	if _, err := changed("a b", nil, &api.Start{From: from}); err == nil {
+	if _, err := changed("a b", nil, &mirrorapi.Start{From: from}); err == nil {
 		t.Error("a name with a space")
 	}
 }
 
 func TestStoredLoginGoesToNoNewAddress(t *testing.T) {
 	old := &raft.Mirror{Bootstrap: []string{"a:1", "b:1"}, Login: raft.Login(`{"security.protocol":"SSL"}`)}
-	if _, err := changed("old", old, &api.Start{From: []string{"a:1", "c:1"}, DryRun: true}); err == nil {
+	if _, err := changed("old", old, &mirrorapi.Start{From: []string{"a:1", "c:1"}, DryRun: true}); err == nil {
 		t.Error("a new address without a login")
 	}
-	for _, req := range []api.Start{{}, {From: []string{"b:1"}}, {From: []string{"c:1"}, Login: []byte(plainLogin)}} {
+	for _, req := range []mirrorapi.Start{{}, {From: []string{"b:1"}}, {From: []string{"c:1"}, Login: []byte(plainLogin)}} {
 		if _, err := changed("old", old, &req); err != nil {
 			t.Errorf("%v: %v", req.From, err)
 		}

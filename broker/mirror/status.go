@@ -8,22 +8,22 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/ledger"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
 // status collects the state of a mirror from all nodes.
-func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api.Status {
-	out := api.Status{
+func (s *Service) status(ctx context.Context, m *raft.Mirror, q mirrorapi.Inquiry) mirrorapi.Status {
+	out := mirrorapi.Status{
 		Name: m.Name, From: m.Bootstrap, SourceClusterID: m.SourceClusterID, Patterns: m.Topics, Forward: m.Forward, Access: m.Access,
-		MaxRate: m.MaxRate, Stopped: m.Stopped, Topics: []api.TopicStatus{},
+		MaxRate: m.MaxRate, Stopped: m.Stopped, Topics: []mirrorapi.TopicStatus{},
 	}
 	led := map[string]map[int32]copier.Partition{}
 	topics := s.o.Meta.Image().MirrorTopics(m.Name)
 	seen := map[string]bool{}
-	addProblems := func(problems []api.Problem) {
+	addProblems := func(problems []mirrorapi.Problem) {
 		for _, p := range problems {
 			if !seen[p.Text] {
 				seen[p.Text], out.Problems = true, append(out.Problems, p)
@@ -33,7 +33,7 @@ func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api
 	addProblems(faultProblems(s.o.Meta.Image(), m, topics))
 	for _, r := range s.callAll(ctx, call{Step: stepReport, Mirror: m.Name, Offsets: q.Offsets}) {
 		if r.Error != "" {
-			r.Report.Problems = []api.Problem{{Text: "The status is incomplete: " + r.Error + "."}}
+			r.Report.Problems = []mirrorapi.Problem{{Text: "The status is incomplete: " + r.Error + "."}}
 		}
 		addProblems(r.Report.Problems)
 		out.Groups, out.Offsets = append(out.Groups, r.Report.Groups...), append(out.Offsets, r.Report.Offsets...)
@@ -48,8 +48,8 @@ func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api
 		}
 	}
 	addProblems(ledger.Problems(leftBehind(m, topics)))
-	slices.SortFunc(out.Groups, func(a, b api.Group) int { return strings.Compare(a.Name, b.Name) })
-	slices.SortFunc(out.Offsets, func(a, b api.GroupOffset) int {
+	slices.SortFunc(out.Groups, func(a, b mirrorapi.Group) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out.Offsets, func(a, b mirrorapi.GroupOffset) int {
 		return cmp.Or(strings.Compare(a.Group, b.Group), strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	for _, t := range topics {
@@ -57,8 +57,8 @@ func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api
 		if count, notice := unverified(s.o.Meta.Image(), t, led[t.Name]); count > 0 {
 			ts.Unverified, out.Problems = count, append(out.Problems, notice)
 		}
-		if m.Stopped && ts.State == api.Copying {
-			ts.State = api.Halted
+		if m.Stopped && ts.State == mirrorapi.Copying {
+			ts.State = mirrorapi.Halted
 		}
 		if !q.Partitions && !q.Offsets {
 			ts.Details = nil
@@ -69,7 +69,7 @@ func (s *Service) status(ctx context.Context, m *raft.Mirror, q api.Inquiry) api
 }
 
 // faultProblems returns the partitions that the metadata records as stopped.
-func faultProblems(img *raft.Image, m *raft.Mirror, topics []*raft.Topic) (problems []api.Problem) {
+func faultProblems(img *raft.Image, m *raft.Mirror, topics []*raft.Topic) (problems []mirrorapi.Problem) {
 	for _, t := range topics {
 		for i, p := range t.Partitions.All() {
 			if t.Mirrored() && p.Mirror.Fault.Kind != raft.MirrorNoFault {
@@ -81,7 +81,7 @@ func faultProblems(img *raft.Image, m *raft.Mirror, topics []*raft.Topic) (probl
 }
 
 // unverified counts the copied partitions of a topic whose leaders cannot rule out a missed deletion, and describes the first one.
-func unverified(img *raft.Image, t *raft.Topic, led map[int32]copier.Partition) (count int, notice api.Problem) {
+func unverified(img *raft.Image, t *raft.Topic, led map[int32]copier.Partition) (count int, notice mirrorapi.Problem) {
 	for i, rp := range t.Partitions.All() {
 		p, ok := led[int32(i)]
 		if !ok || !t.Mirrored() || rp.Mirror.Fault.Kind != raft.MirrorNoFault {
@@ -89,7 +89,7 @@ func unverified(img *raft.Image, t *raft.Topic, led map[int32]copier.Partition) 
 		}
 		if why, next := p.Unverified(img); why != "" {
 			if count++; count == 1 {
-				notice = api.Problem{Topic: t.Name, Text: fmt.Sprintf("%s-%d %s.", t.Name, i, why), Next: next, Notice: true}
+				notice = mirrorapi.Problem{Topic: t.Name, Text: fmt.Sprintf("%s-%d %s.", t.Name, i, why), Next: next, Notice: true}
 			}
 		}
 	}
@@ -100,8 +100,8 @@ func unverified(img *raft.Image, t *raft.Topic, led map[int32]copier.Partition) 
 }
 
 // topicStatus sums up the partitions of a topic. The metadata stands in for leaders that have not responded.
-func topicStatus(t *raft.Topic, led map[int32]copier.Partition, now time.Time) api.TopicStatus {
-	out := api.TopicStatus{Name: t.Name, Partitions: t.Partitions.Len(), State: [...]string{api.Copying, api.Closing, api.Switched}[t.Mirror.State]}
+func topicStatus(t *raft.Topic, led map[int32]copier.Partition, now time.Time) mirrorapi.TopicStatus {
+	out := mirrorapi.TopicStatus{Name: t.Name, Partitions: t.Partitions.Len(), State: [...]string{mirrorapi.Copying, mirrorapi.Closing, mirrorapi.Switched}[t.Mirror.State]}
 	writers, forwarded := map[int64]bool{}, map[int64]bool{}
 	var gain float64
 	for i, rp := range t.Partitions.All() {
@@ -115,11 +115,11 @@ func topicStatus(t *raft.Topic, led map[int32]copier.Partition, now time.Time) a
 		if !ok && t.Mirrored() {
 			p.Behind = now.Sub(time.UnixMilli(rp.Mirror.CaughtUpMillis))
 		}
-		d := api.PartitionStatus{Partition: int32(i), Leader: p.Leader, End: p.End, SourceEnd: p.SourceEnd, BehindMillis: p.Behind.Milliseconds(), SwitchOffset: -1, Begin: rp.Mirror.Begin}
+		d := mirrorapi.PartitionStatus{Partition: int32(i), Leader: p.Leader, End: p.End, SourceEnd: p.SourceEnd, BehindMillis: p.Behind.Milliseconds(), SwitchOffset: -1, Begin: rp.Mirror.Begin}
 		if !t.Mirrored() {
 			d.SwitchOffset = rp.Mirror.Switch.Offset
 		} else if p.Stopped || rp.Mirror.Fault.Kind != raft.MirrorNoFault {
-			out.State = api.Halted
+			out.State = mirrorapi.Halted
 		}
 		out.Details, out.BehindMillis = append(out.Details, d), max(out.BehindMillis, d.BehindMillis)
 		out.Lag, out.Rate, gain = out.Lag+p.Lag, out.Rate+int64(p.Rate), gain+p.Gain
@@ -132,7 +132,7 @@ func topicStatus(t *raft.Topic, led map[int32]copier.Partition, now time.Time) a
 	}
 	out.Writers, out.Forwarded = len(writers), len(forwarded)
 	switch {
-	case out.BehindMillis < 2000 && out.State != api.Halted:
+	case out.BehindMillis < 2000 && out.State != mirrorapi.Halted:
 	case gain >= 1:
 		out.LeftMillis = int64(float64(out.Lag) / gain * 1000)
 	default:
@@ -158,7 +158,7 @@ func (s *Service) Problems() (lines []string) {
 	return lines
 }
 
-func (s *Service) problems(r *running, own copier.Report) (problems []api.Problem) {
+func (s *Service) problems(r *running, own copier.Report) (problems []mirrorapi.Problem) {
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 	defer cancel()
 	if img := s.o.Meta.Image(); s.node.Controls() {
@@ -167,7 +167,7 @@ func (s *Service) problems(r *running, own copier.Report) (problems []api.Proble
 			problems = append(problems, ledger.Problems(ledger.Entries(img.Mirror(r.mirror.Name), ledger.Topics))...)
 		}
 	}
-	return slices.DeleteFunc(append(problems, s.report(ctx, r, own, false).Problems...), func(p api.Problem) bool { return p.Notice })
+	return slices.DeleteFunc(append(problems, s.report(ctx, r, own, false).Problems...), func(p mirrorapi.Problem) bool { return p.Notice })
 }
 
 // Stats are the figures of all mirrors on this node, for the partitions that it leads.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/clientconfig"
-	mirrorapi "millrace/broker/mirror/api"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/config/clientconfig"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"

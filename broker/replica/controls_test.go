@@ -5,7 +5,7 @@ package replica
 import (
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 func TestRebuildInsideTheISRIsNoticed(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/dirs"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // A replica whose damage cannot be replaced in place is rebuilt in three steps: Withdraw on the follower, Dismiss on the leader,

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
+	"millrace/internal/testkit/must"
 	"millrace/raft"
-	"millrace/tools/testkit/must"
 )
 
 func TestReplicaIsRebuiltOnlyOutsideISRAndELR(t *testing.T) { must.OK(t, rebuildFollower(t)) }

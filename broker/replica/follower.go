@@ -7,7 +7,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Errors that a follower returns to a stream.

@@ -5,7 +5,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // The leader's epoch 1, which the follower never had, ends inside a batch of the follower. An election then interrupts the

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/eventually"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
 )
 
 // handingOver is a leader, broker 1, whose two followers lack one record that was accepted without acks=all.

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/eventually"
 	"millrace/raft"
 	"millrace/raft/simraft"
-	"millrace/tools/testkit/eventually"
 )
 
 // ejects looks after the ISR of a partition that node 1 leads, each step of a while, and returns when somebody is to leave it.

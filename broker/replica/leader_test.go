@@ -11,8 +11,8 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/producer"
+	"millrace/internal/testkit/eventually"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
 )
 
 // acksOf counts answers by error.

@@ -3,7 +3,7 @@ package replica
 import (
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"millrace/engine"
+	"millrace/internal/testkit/must"
 	"millrace/raft"
-	"millrace/tools/testkit/must"
 )
 
 // afterLoss returns a compacted partition that broker 2 leads with 10 records, after an unclean election. Broker 3 has 3 of them, and

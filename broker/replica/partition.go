@@ -9,7 +9,7 @@ import (
 
 	"millrace/broker/replica/internal/progress"
 	"millrace/engine"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/testkit/eventually"
+	"millrace/internal/testkit/eventually"
 )
 
 // leadingPartition is a partition that a broker alone leads, in epoch 0.

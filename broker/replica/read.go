@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"millrace/engine"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Errors of reads from the store.

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"millrace/broker/replica/internal/progress"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // ErrUnverified means that the only other copy of a partition must be emptied, and that the leader's log may have damage that no read has

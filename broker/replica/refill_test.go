@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/must"
 	"millrace/raft"
-	"millrace/tools/testkit/must"
 )
 
 // staleFollowers returns a partition whose followers, brokers 2 and 3, are neither in the ISR nor in the ELR, and a function that lets

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/eventually"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
 )
 
 // rested returns a world whose follower has had all records for a minute, and the stream to it.

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"millrace/engine"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

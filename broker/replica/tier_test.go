@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"millrace/engine"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
 )
 
 // fakeStore has the seeds of a world's objects. It answers reads without records, and counts them.

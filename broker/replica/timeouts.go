@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // expiry is the state of Set.Expire. The timeout of a request with acks=all runs only while one of the replicas that it waits for

@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestAdoptedDeletionRaisesTheHighWatermark: a leader whose high watermark is below its log start has no valid offset to tell consumers.

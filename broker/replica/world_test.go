@@ -10,8 +10,8 @@ import (
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/dirs"
+	"millrace/internal/testkit/eventually"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
 )
 
 // world is a few brokers' partitions over real logs, and the metadata that they follow.

@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/acl"
-	"millrace/broker/audit"
-	"millrace/broker/auth"
 	"millrace/broker/config"
-	"millrace/broker/logging"
+	"millrace/broker/request/audit"
+	"millrace/broker/security/acl"
+	"millrace/broker/security/auth"
+	"millrace/internal/logging"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 )
 
 // The request quota counts the time that event loops and workers spend on a client's requests. Waits for records, other

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"millrace/broker/config"
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/engine/producer"

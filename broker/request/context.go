@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/acl"
-	"millrace/broker/audit"
-	"millrace/broker/auth"
-	"millrace/broker/quota"
 	"millrace/broker/replica/referral"
+	"millrace/broker/request/audit"
+	"millrace/broker/security/acl"
+	"millrace/broker/security/auth"
+	"millrace/broker/security/quota"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

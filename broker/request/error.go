@@ -3,8 +3,8 @@ package request
 import (
 	"fmt"
 
-	"millrace/broker/acl"
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/security/acl"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -3,8 +3,8 @@ package request
 import (
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/quota"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/security/quota"
 )
 
 // Mutations applies the controller mutation quota to a request that creates or deletes partitions. Each broker counts by

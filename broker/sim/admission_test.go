@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/internal/admission"
-	"millrace/tools/testkit/testseed"
+	"millrace/broker/replica/admission"
+	"millrace/internal/testkit/testseed"
 )
 
 // newAdmission gives a process the real admission. Its bytes are magnified by a factor that makes none, some or all flows heavy, and an

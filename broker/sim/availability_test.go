@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 // This file checks docs/internals/failure-handling.md, "When a partition is available". It does not ask the metadata which replicas are

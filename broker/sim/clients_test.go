@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/raft"

@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // TestSimulationNoticesACutOfACompactedLog: a log that is only cut lacks keys, or keeps a deleted one.

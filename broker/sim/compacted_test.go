@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/broker/topicname"
+	"millrace/broker/request/topicname"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 // The stories here give up records for which compaction has removed older ones. Their producers stop before the loss: in a run of

@@ -7,15 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/internal/compare"
+	"millrace/broker/cluster/compare"
 	"millrace/broker/replica"
 	"millrace/engine"
 	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/internal/testkit/testseed"
+	"millrace/internal/testkit/waltail"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
-	"millrace/tools/testkit/waltail"
 )
 
 var lostWritesSeeds = flag.Int("sim.lostwrites", 100, "seeds of the simulation in which one disk loses acknowledged writes")

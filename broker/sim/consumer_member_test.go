@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

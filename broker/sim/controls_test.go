@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 var controlSeeds = flag.Int("sim.controls", 3000, "seeds in which a missing rule must be noticed")

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 func TestClusterEffects(t *testing.T) {

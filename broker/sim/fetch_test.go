@@ -8,17 +8,17 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/api/fetch"
 	"millrace/broker/config"
-	"millrace/broker/errcode"
-	"millrace/broker/internal/fetch"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/wire"
 	"millrace/broker/replica"
 	"millrace/broker/replica/referral"
 	"millrace/broker/request"
-	"millrace/broker/view"
-	"millrace/broker/wire"
+	"millrace/broker/request/view"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/must"
 	"millrace/netpoll"
-	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

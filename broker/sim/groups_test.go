@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
-	consumers "millrace/broker/group/consumer"
-	groupshare "millrace/broker/group/share"
-	"millrace/broker/recordlog"
+	"millrace/broker/coordinator/group"
+	consumers "millrace/broker/coordinator/group/consumer"
+	groupshare "millrace/broker/coordinator/group/share"
+	"millrace/broker/coordinator/recordlog"
 	"millrace/broker/replica"
-	"millrace/broker/topicname"
+	"millrace/broker/request/topicname"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // TestSimulationNoticesEveryMissingRuleOfHandOvers shows that each kind of hand-over loses records without the two rules,

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/internal/handover"
+	"millrace/broker/cluster/handover"
 	"millrace/broker/replica"
 	"millrace/engine/dirs"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
 	"millrace/raft/controller"
-	"millrace/tools/testkit/testseed"
 )
 
 var handOverSeeds = flag.Int("sim.handovers", 4, "seeds of each kind of planned hand-over")

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/internal/heal"
+	"millrace/broker/cluster/heal"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/testseed"
 )
 
 var healingSeeds = flag.Int("sim.healing", 60, "seeds of the simulation in which damaged nodes heal")

@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"millrace/broker/internal/roles"
+	"millrace/broker/cluster/roles"
 	"millrace/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // TestSimulationNoticesTheDuplicatesOfLibrdkafka reports gaps that the producer would have closed. The search begins with the

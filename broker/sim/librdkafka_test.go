@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 // rdkafka is an idempotent producer that reacts to errors as librdkafka does: see docs/internals/idempotent-clients.md. Unlike

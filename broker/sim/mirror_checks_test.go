@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/broker/replica"
 	"millrace/engine/batch"
 	"millrace/raft"
@@ -128,7 +128,9 @@ func (c *copied) missedTombstone() *sourceBatch {
 
 // vouchedFor reports whether the operator has seen the outcome of the forced switch, and no warning about the keys of a partition.
 func (m *mirrorWorld) vouchedFor(c *copied) bool {
-	return slices.ContainsFunc(m.losses, func(l api.Loss) bool { return l.Topic == c.topic.Name && l.Partition == c.from.index && !l.Unverified })
+	return slices.ContainsFunc(m.losses, func(l mirrorapi.Loss) bool {
+		return l.Topic == c.topic.Name && l.Partition == c.from.index && !l.Unverified
+	})
 }
 
 // check is the end of a run: all topics are switched, and all is quiet.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/errcode"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
 	"millrace/raft"
 

@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // The plans that make the trouble of a control frequent.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/groups"
 	"millrace/broker/mirror/link"

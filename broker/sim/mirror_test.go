@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/groups"
 	"millrace/broker/mirror/promote"
-	"millrace/broker/topicname"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/request/topicname"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 // A run of a mirror: the real copier, topics, groups and switch copy a model of Kafka (source_*_test.go), while both clusters and the
@@ -49,7 +49,7 @@ type mirrorWorld struct {
 	promoting bool
 	resting   bool // the clients have stopped
 	refusal   error
-	losses    []api.Loss // that a forced switch has printed
+	losses    []mirrorapi.Loss // that a forced switch has printed
 	// The producers here wait until pausedUntil. blackout cuts the power of all nodes after the switch.
 	pausedUntil time.Duration
 	blackout    bool
@@ -173,7 +173,7 @@ func (m *mirrorWorld) operate() {
 			Timing: promote.Timing{Quiet: time.Second, Ready: 3 * time.Second, Closing: 5 * time.Second},
 			Check:  svc.withGroups((*groups.Copier).Check), Finish: svc.withGroups((*groups.Copier).Finish),
 		}
-		out, err := d.Run(context.Background(), api.Promote{AcceptLoss: m.forced})
+		out, err := d.Run(context.Background(), mirrorapi.Promote{AcceptLoss: m.forced})
 		m.refusal, m.losses = err, append(m.losses, out.Losses...)
 		w.tracef("promote at node %d: %v", svc.n.id, m.refusal)
 		again()

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 func TestSimulationNoticesEveryMissingRuleOfMoves(t *testing.T) {

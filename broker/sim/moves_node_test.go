@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"time"
 
+	"millrace/broker/cluster/copyrate"
+	"millrace/broker/cluster/inventory"
 	"millrace/broker/config"
-	"millrace/broker/internal/copyrate"
-	"millrace/broker/internal/inventory"
-	"millrace/broker/replication"
+	"millrace/broker/replica/replication"
 	"millrace/raft"
 	planner "millrace/raft/controller/plan"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 var moveSeeds = flag.Int("sim.moves", 6, "seeds of the simulation of repairs and operators' commands")

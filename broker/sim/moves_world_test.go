@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/topicname"
+	"millrace/broker/request/topicname"
 	"millrace/raft"
 	planner "millrace/raft/controller/plan"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // TestSimulationNoticesEveryMissingRuleOfOverload runs the slow days with the logic of 0.7.0, and with each of its parts alone.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"millrace/broker/replica"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 var slowSeeds = flag.Int("sim.slow", 3, "seeds of each kind of overload and short outage")

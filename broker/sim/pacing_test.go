@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/internal/retreat"
-	"millrace/broker/internal/slowparts"
-	"millrace/engine/disabledrules"
+	"millrace/broker/cluster/retreat"
+	"millrace/broker/cluster/slowparts"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

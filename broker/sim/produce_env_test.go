@@ -3,12 +3,12 @@ package sim
 import (
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/api/route"
+	"millrace/broker/coordinator/txn"
 	"millrace/broker/mirror/copier"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
-	"millrace/broker/route"
-	"millrace/broker/txn"
-	"millrace/broker/view"
+	"millrace/broker/request/view"
 	"millrace/engine/batch"
 	"millrace/raft"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // TestSimulationNoticesACopyThatIsGivenUpTooEarly leaves out the rules that version 0.7.0 lacked. Every way to empty a log must show that.

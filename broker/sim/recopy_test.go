@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"millrace/broker/replica"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 // The stories here make a replica copy its partition again, in a topic that allows unclean elections, and add a second failure at

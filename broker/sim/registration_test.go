@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/raft"
 )
 

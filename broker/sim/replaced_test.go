@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/coordinator/share"
+	"millrace/broker/coordinator/share/delivery"
 	"millrace/broker/replica"
-	"millrace/broker/share"
-	"millrace/broker/share/delivery"
 )
 
 // TestLeaderThatIsCutOffGivesOutNoRecords: members that still reach it would get records of their share group that others are done with, for

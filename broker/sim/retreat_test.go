@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/internal/retreat"
+	"millrace/broker/cluster/retreat"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 var retreatSeeds = flag.Int("sim.retreats", 40, "seeds of the simulation in which disks fill")

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
+	"millrace/broker/api/route"
+	"millrace/broker/coordinator/txn"
 	"millrace/broker/replica"
-	"millrace/broker/route"
-	"millrace/broker/txn"
 	sequence "millrace/engine/producer"
 	"millrace/raft"
 )

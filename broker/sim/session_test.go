@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"millrace/broker/internal/roles"
+	"millrace/broker/cluster/roles"
 	"millrace/broker/replica/referral"
 	"millrace/raft"
 	"millrace/raft/controller"

@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // TestSimulationNoticesEveryMissingRuleOfSeveralDisks tells each story of diskStories without the rule that it needs.

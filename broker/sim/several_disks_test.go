@@ -9,9 +9,9 @@ import (
 	"millrace/broker/replica"
 	"millrace/engine/dirs"
 	"millrace/engine/disk/simdisk"
+	"millrace/internal/testkit/testseed"
+	"millrace/internal/testkit/waltail"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
-	"millrace/tools/testkit/waltail"
 )
 
 var diskSeeds = flag.Int("sim.disks", 80, "seeds of the simulation with three disks a node")

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/group"
-	"millrace/broker/share"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/share"
 	"millrace/engine/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
-	"millrace/broker/share"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/share"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

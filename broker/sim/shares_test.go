@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/coordinator/share"
+	"millrace/broker/coordinator/share/delivery"
 	"millrace/broker/replica"
 	"millrace/broker/request"
-	"millrace/broker/share"
-	"millrace/broker/share/delivery"
 )
 
 // The broker's part of share groups on the leaders of partitions. See broker/shares.go and api_share_fetch.go.

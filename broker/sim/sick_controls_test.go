@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // TestSimulationNoticesEveryMissingRuleForSickNodes runs a sickness without the rule that lets clients go on.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 var sickSeeds = flag.Int("sim.sick", 4, "seeds of each sickness of one node")

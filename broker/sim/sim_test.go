@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 var (

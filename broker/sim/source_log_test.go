@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
 	"millrace/raft"
 )

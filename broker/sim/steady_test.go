@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
 )
 

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/pace"
+	"millrace/broker/cluster/pace"
 	"millrace/broker/replica"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 var stepBackSeeds = flag.Int("sim.stepbacks", 3, "seeds of each story with a slow disk")

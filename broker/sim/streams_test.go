@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/broker/replication"
+	"millrace/broker/replica/replication"
 	"millrace/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
 	"millrace/broker/tier"
 	"millrace/broker/tier/object"

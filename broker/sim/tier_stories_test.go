@@ -9,8 +9,8 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/broker/tier/store/simstore"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 // tierStories are schedules that drawn trouble rarely meets. Each fails unless its situation occurs.

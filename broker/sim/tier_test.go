@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker/tier"
 	"millrace/broker/tier/store/simstore"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 var tierSeeds = flag.Int("sim.tiers", 12, "seeds of each scenario of tiered storage")

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/errcode"
-	"millrace/broker/group"
-	"millrace/broker/recordlog"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/recordlog"
+	"millrace/broker/coordinator/txn"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
-	"millrace/broker/topicname"
-	"millrace/broker/txn"
+	"millrace/broker/request/topicname"
 	"millrace/engine/batch"
 	sequence "millrace/engine/producer"
 

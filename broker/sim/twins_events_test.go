@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/internal/handover"
-	"millrace/broker/stopturn"
+	"millrace/broker/cluster/handover"
+	"millrace/broker/cluster/stopturn"
 	"millrace/raft"
 )
 

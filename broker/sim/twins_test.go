@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // This file checks that the step back never makes a day worse. A seed draws a script: a cluster, a load, a disk that becomes slow, and a

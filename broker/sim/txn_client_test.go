@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"time"
 
+	"millrace/broker/api/route"
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/txn"
 	"millrace/broker/replica"
-	"millrace/broker/route"
-	"millrace/broker/topicname"
-	"millrace/broker/txn"
+	"millrace/broker/request/topicname"
 	"millrace/engine/batch"
 	sequence "millrace/engine/producer"
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/internal/roles"
+	"millrace/broker/cluster/roles"
 	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/controller"

@@ -10,7 +10,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/broker/tier/store/simstore"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 	"millrace/raft/controller"
 	"millrace/raft/simraft"

@@ -13,7 +13,7 @@ import (
 	"millrace/broker/tier/store"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -10,9 +10,9 @@ import (
 	"millrace/broker/tier"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

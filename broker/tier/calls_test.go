@@ -3,7 +3,7 @@ package tier
 import (
 	"testing"
 
-	"millrace/tools/testkit/testcalls"
+	"millrace/internal/testkit/testcalls"
 )
 
 func TestCallsOfReleases(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/tier/store"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -3,7 +3,7 @@ package tier
 import (
 	"io"
 
-	"millrace/broker/internal/promtext"
+	"millrace/internal/promtext"
 )
 
 // WriteMetrics writes the metrics of tiered storage in Prometheus' text format. It does not block.

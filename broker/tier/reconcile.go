@@ -7,8 +7,8 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/engine"
-	"millrace/engine/disabledrules"
 	"millrace/engine/producer"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -8,7 +8,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
 	"millrace/engine"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/logging"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/replica"
 	"millrace/engine"
+	"millrace/internal/logging"
 	"millrace/raft"
 )
 

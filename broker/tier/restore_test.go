@@ -8,8 +8,8 @@ import (
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
 	"millrace/broker/tier/store/simstore"
+	"millrace/internal/testkit/must"
 	"millrace/raft"
-	"millrace/tools/testkit/must"
 )
 
 // foundFrom returns what a restore finds if its catalog has newest.

@@ -12,8 +12,8 @@ import (
 	"millrace/broker/tier/store"
 	"millrace/broker/tier/store/simstore"
 	"millrace/engine/batch"
+	"millrace/internal/testkit/must"
 	"millrace/raft"
-	"millrace/tools/testkit/must"
 )
 
 // objectsBuilt seeds the size and the name of the next object, so that no two have the same name.

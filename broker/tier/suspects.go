@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/logging"
 	"millrace/broker/tier/object"
+	"millrace/internal/logging"
 )
 
 const (

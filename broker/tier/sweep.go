@@ -9,7 +9,7 @@ import (
 
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

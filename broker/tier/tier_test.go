@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"millrace/broker"
-	"millrace/broker/health"
+	"millrace/broker/monitor/health"
 	"millrace/broker/tier"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

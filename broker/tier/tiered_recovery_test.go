@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/tier"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

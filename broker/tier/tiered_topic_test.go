@@ -14,8 +14,8 @@ import (
 	"millrace/broker"
 	"millrace/broker/replica"
 	"millrace/broker/tier/store"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -13,7 +13,7 @@ import (
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
 	"millrace/engine"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testseed"
 )
 
 var codecs = []Codec{None, Gzip, Snappy, LZ4, Zstd}

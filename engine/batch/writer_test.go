@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // largeBatch has records of which every third is a tombstone. Values and the first key have size bytes.

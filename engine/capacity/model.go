@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Kind is a kind of request that has its own regulator and its own latency.

@@ -12,7 +12,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // threeDisks returns a node with one partition of topic 1 on each of three disks.

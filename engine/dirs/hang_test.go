@@ -11,7 +11,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestCallersLeaveADirectoryThatHangs: they do not wait for the disk, and it stays offline until their calls have returned.

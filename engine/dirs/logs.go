@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"millrace/engine"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Log returns the log of a partition. It is nil if the node has none, or if the replica is offline; Has tells which.

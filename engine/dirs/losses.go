@@ -2,8 +2,8 @@ package dirs
 
 import (
 	"millrace/engine"
-	"millrace/engine/disabledrules"
 	"millrace/engine/format"
+	"millrace/internal/disabledrules"
 )
 
 // Stop is how the node's last process ended.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"millrace/engine"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // A transaction coordinator that took such a log for whole would give out producer epochs again.

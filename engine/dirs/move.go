@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"millrace/engine"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Errors of Move and Wish, beside ErrOffline.

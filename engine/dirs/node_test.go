@@ -12,8 +12,8 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
 )
 
 // node is a machine with simulated disks, by their mount points. A path without one is an empty folder.

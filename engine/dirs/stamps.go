@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/internal/disabledrules"
 )
 
 // A directory that was reverted to a snapshot or restored from a backup has the right id and sound logs, but lacks records

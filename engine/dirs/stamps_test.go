@@ -6,7 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const secondStamps = "/b/" + format.StampsName

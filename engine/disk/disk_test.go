@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestSlabsAreAlignedAndZero(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/loopfs"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/loopfs"
+	"millrace/internal/testkit/must"
 )
 
 // A pipe holds the pages that sendfile has given it, as a socket does.

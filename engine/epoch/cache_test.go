@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 func TestEndOffsetForAnswersAsKafka(t *testing.T) {

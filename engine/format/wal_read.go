@@ -8,8 +8,8 @@ import (
 	"github.com/klauspost/crc32"
 
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
+	"millrace/internal/disabledrules"
 )
 
 // LockPatience is how long the last writes of a killed process may hold a WAL file.

@@ -8,7 +8,7 @@ import (
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/producer"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

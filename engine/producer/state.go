@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
 	"millrace/engine/index"
+	"millrace/internal/disabledrules"
 )
 
 // Reasons why a batch is refused. Each has the Kafka error code of its name.

@@ -9,7 +9,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/index"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

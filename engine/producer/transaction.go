@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Reasons why a batch of a transaction, or its marker, is refused.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"millrace/engine/batch"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 
 	"pgregory.net/rapid"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Two kinds of transactions hold the last stable offset of a log back: open ones, and those whose marker is not below

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // A short load against franz-go's own broker: everything that is committed is read back.

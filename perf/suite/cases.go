@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"millrace/internal/testkit/process"
 	"millrace/tools/millrace/bench"
-	"millrace/tools/testkit/process"
 )
 
 // caseRecord has the measurements of one case. If the case is compared with something, Baseline has a partner for each value.

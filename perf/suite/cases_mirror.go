@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // mirrorRows returns the cases in which Millrace mirrors the Kafka of the other rows.

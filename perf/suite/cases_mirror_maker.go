@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // makerProperties has a task for each partition and large batches. Its arguments are the addresses of the source and of the target.

@@ -13,7 +13,7 @@ import (
 	"strconv"
 
 	"millrace/broker/tier"
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 const tierWALBytes = 256 << 20

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/process"
 	"millrace/tools/millrace/bench"
-	"millrace/tools/testkit/process"
 )
 
 func TestRowsOfAClusterStandBesideRowsOfOneBroker(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // hostReclaims is the time in which a virtual machine returns freed memory to its host. All its programs can stall meanwhile.

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestARelayDelaysBytesWithoutLimitingTheirRate(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestOnlyAnExistingOrderMeansFreePageReporting(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // laterRun returns a run of some rows at another commit, a day after inventedRun.

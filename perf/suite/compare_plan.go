@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // plan has the command line of a comparison, and computes its time budget.

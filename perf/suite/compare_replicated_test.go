@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestThreeJVMsWarmUpForMinutesUnlessAFlagSaysOtherwise(t *testing.T) {

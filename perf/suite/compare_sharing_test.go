@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestEveryNeighbourHasARowOnTheDiskAndOnTheVolume(t *testing.T) {

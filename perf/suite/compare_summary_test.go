@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // inventedRun returns a run of the default plan in which Millrace has twice the rate, and half the latency and CPU time, of its partner.

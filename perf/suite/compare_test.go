@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/process"
 )
 
 func TestTheBetterKafkaWarmsUpJustBeforeMillrace(t *testing.T) {

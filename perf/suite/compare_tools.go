@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 
+	"millrace/internal/testkit/process"
 	"millrace/tools/millrace/bench"
-	"millrace/tools/testkit/process"
 )
 
 // Kafka's tools take a number of records and no duration. They get so many records for each second of a round.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // volumeShape has the flags of the model volumes, which tools/volume provides.

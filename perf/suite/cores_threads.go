@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // thread has the counters of one thread of a broker.

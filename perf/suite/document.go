@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // document is the JSON result of a run.

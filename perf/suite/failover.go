@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // outage is the pauses of acknowledgements at one kind of fault, as `chaos -failover` prints them.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // kafkaProperties is a broker and its controller in one process, on this machine only. Its arguments are the node's

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/tools/chaos/load"
+	"millrace/tools/test/chaos/load"
 )
 
 const (

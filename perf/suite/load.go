@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"millrace/internal/testkit/process"
 	"millrace/tools/millrace/bench"
-	"millrace/tools/testkit/process"
 )
 
 // progressEvery is the interval of the load generator's progress lines.

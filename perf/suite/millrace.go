@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // unflushedSettings make a broker of system D1. The largest value of the setting would not: it is Kafka's default, and counts as not set.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // probes has the features of perf that this machine supports.

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/internal/testkit/process"
 	"millrace/tools/millrace/bench"
-	"millrace/tools/testkit/process"
 )
 
 // rate returns the arguments for a row with a given rate, which is a share of the rate that another row has reached in

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/certs"
+	"millrace/broker/security/certs"
 	"millrace/tools/millrace/authority"
 )
 

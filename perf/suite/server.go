@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // The systems on which a row can run.

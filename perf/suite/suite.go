@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // figure is one limit of the machine, as in the output of perf/limits.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"millrace/internal/testkit/process"
 	"millrace/tools/millrace/bench"
-	"millrace/tools/testkit/process"
 )
 
 // The survey is the short run for an owner of a machine. It sends a few typical loads to one broker with default settings, or to

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 	"millrace/tools/millrace/bench"
 )
 

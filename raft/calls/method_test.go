@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/must"
 	"millrace/raft/calls"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/must"
 )
 
 // node is a calls.Node. Without a port it is a standalone broker.

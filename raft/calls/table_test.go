@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcalls"
 	"millrace/raft/calls"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcalls"
 )
 
 // A second handler for a number would replace the first one, whose callers would get responses that they cannot read.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/testcalls"
+	"millrace/internal/testkit/testcalls"
 )
 
 // Each flag has a message of its own, so that two flags cannot change places unnoticed.

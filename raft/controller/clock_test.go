@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestALeaseEndsWhileTheMachineSleeps: on one that has slept for an hour, as it seems in a time namespace. Otherwise a broker would

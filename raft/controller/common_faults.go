@@ -3,7 +3,7 @@ package controller
 import (
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -3,7 +3,7 @@ package controller
 import (
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // Standing is what a broker knows about its place in the cluster.

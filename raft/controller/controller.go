@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/engine/cadence"
+	"millrace/internal/cadence"
 	"millrace/raft"
 	"millrace/raft/transport"
 )

@@ -12,13 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"millrace/internal/testkit/elector"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/process"
+	"millrace/internal/testkit/teardown"
 	"millrace/raft"
 	"millrace/raft/transport"
-	"millrace/tools/testkit/elector"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/process"
-	"millrace/tools/testkit/teardown"
 )
 
 // broker is a node with its controller and session, as the broker package is to wire them.

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/testseed"
 )
 
 // machineClocks are the three clocks of a machine.

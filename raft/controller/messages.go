@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
+	"millrace/internal/varint"
 	"millrace/raft/calls"
-	"millrace/raft/varint"
 )
 
 // MethodHeartbeat is the number of calls.Heartbeat.

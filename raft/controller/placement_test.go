@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 func counts(m *raft.Image) (replicas, leaders map[int32]int) {

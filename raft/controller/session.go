@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/engine/cadence"
+	"millrace/internal/cadence"
 	"millrace/raft"
 )
 

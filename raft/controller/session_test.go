@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/eventually"
 	"millrace/raft"
-	"millrace/tools/testkit/eventually"
 )
 
 // another controller of a broker's node, with a clock and a quorum of its own.

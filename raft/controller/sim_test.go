@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
 	"millrace/raft/simraft"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testseed"
 )
 
 // sim is a cluster on one simulated clock: brokers with records, voters with cores and images that lag, and a seeded

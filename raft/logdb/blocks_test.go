@@ -11,8 +11,8 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testseed"
 )
 
 // garbling returns a random power cut that also garbles half of the blocks in flight.

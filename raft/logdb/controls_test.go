@@ -5,7 +5,7 @@ package logdb
 import (
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 func TestTrustInAStaleCopyIsNoticed(t *testing.T) {

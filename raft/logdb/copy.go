@@ -8,8 +8,8 @@ import (
 	"sync"
 	"syscall"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
+	"millrace/internal/disabledrules"
 )
 
 // The copy is a second journal with the same records. Invariant: while it has its seal, it has every frame that was acknowledged,

@@ -13,8 +13,8 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testseed"
 )
 
 const copyPath, sealPath = "/raft/log/" + copyName, "/raft/log/" + sealName

@@ -15,8 +15,8 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testseed"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testseed"
 )
 
 // ledger is what the store has acknowledged, kept beside it.

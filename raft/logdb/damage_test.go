@@ -9,7 +9,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const journalPath = "/raft/log/journal"

@@ -12,7 +12,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const testShard, testReplica = 1, 7

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // bulkFrame is a bulk frame's bytes.

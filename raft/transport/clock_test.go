@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"millrace/engine/disk/simclock"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 var machine simclock.Clock

@@ -9,7 +9,7 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func FuzzFrame(f *testing.F) {

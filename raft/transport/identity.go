@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"millrace/raft/varint"
+	"millrace/internal/varint"
 )
 
 // ID is the random 16-byte id of a data directory or a process.

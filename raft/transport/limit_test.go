@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // TestOnlyAcceptedConnectionsCountForTheLimit: a leader with many lanes must still accept raft's connections.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // loopRig is a connection whose receiving end a LoopReader shares with a goroutine. The test itself is the event loop.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"millrace/internal/dial"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // byName returns a transport whose look-ups each wait for an address from the channel, and a target with a name and the port of peer.

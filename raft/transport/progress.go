@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"millrace/engine/cadence"
+	"millrace/internal/cadence"
 )
 
 // The timeouts of an established connection measure the time without any byte. A frame may take as long as the link needs.

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // slowLink reads 1,000 bytes a second. A record of TLS thus takes longer than any timeout.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // chainFiles writes a root CA, and a file with a leaf and its intermediate CA. Each expires after so many hours.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // usages are the extended key usages of a root CA, an intermediate CA and a node's certificate.

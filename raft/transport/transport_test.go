@@ -32,7 +32,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func identity(node int32) Identity {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // printingNode stands in for the broker. It prints how it was started and exits, which ends make cluster.

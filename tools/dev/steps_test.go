@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // stepsMakefile has a target that passes, one that fails and one that skips a part. Each notes that it has run.

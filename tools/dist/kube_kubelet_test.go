@@ -19,7 +19,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 var binary = flag.String("binary", "", "the millrace that pods run; make chart-test sets it")

@@ -14,7 +14,7 @@ import (
 	"github.com/goreleaser/nfpm/v2"
 	"github.com/goreleaser/nfpm/v2/files"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 var (

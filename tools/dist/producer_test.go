@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // renderProgram returns the licences of a program that links one package of the module lib.test, which has these further files.

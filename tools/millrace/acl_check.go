@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/acl"
+	"millrace/broker/security/acl"
 	"millrace/raft"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clientconfig"
+	"millrace/broker/config/clientconfig"
 	"millrace/tools/millrace/cli"
 )
 

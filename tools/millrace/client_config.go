@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/clientconfig"
+	"millrace/broker/config/clientconfig"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server"
 )

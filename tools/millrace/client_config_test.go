@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/authority"
-	"millrace/tools/testkit/must"
 )
 
 const scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"

@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
 	"millrace/broker/config"
+	"millrace/broker/security/auth"
 	"millrace/tools/millrace/authority"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server"

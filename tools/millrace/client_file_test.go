@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
 	"millrace/broker/config"
+	"millrace/broker/security/auth"
 )
 
 // Passwords with the signs of both notations come out as they went in. Java reads the file as Latin-1, so it is ASCII.

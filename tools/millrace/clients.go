@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clients"
-	"millrace/broker/printable"
+	"millrace/broker/monitor/clients"
+	"millrace/internal/printable"
 	"millrace/tools/millrace/cli"
 )
 

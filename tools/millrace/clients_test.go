@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/clients"
-	"millrace/tools/testkit/must"
+	"millrace/broker/monitor/clients"
+	"millrace/internal/testkit/must"
 )
 
 func TestClientsAreListedWithTheirErrorsAndQuotas(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/tools/millrace/admin"
 )
 

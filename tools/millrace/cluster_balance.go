@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/balance"
+	"millrace/broker/cluster/balance"
 	"millrace/raft"
 	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"

@@ -7,12 +7,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
 	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 )
 
 // operate serves the admin address of b. It returns a function that runs a command there, whose output must have a text.

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server"

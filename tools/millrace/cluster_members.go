@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/raft"
 	"millrace/tools/millrace/admin"
 )

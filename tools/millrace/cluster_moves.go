@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/balance"
-	"millrace/broker/membership"
-	"millrace/broker/printable"
+	"millrace/broker/cluster/balance"
+	"millrace/broker/cluster/membership"
+	"millrace/internal/printable"
 	"millrace/raft"
 	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/balance"
+	"millrace/broker/cluster/balance"
 	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/units"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/raft"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/offline"
+	"millrace/internal/testkit/must"
 	"millrace/raft"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 // twoStopped makes the data directories of a cluster of two nodes, 1 and 2, and stops them.

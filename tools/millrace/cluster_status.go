@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/health"
-	"millrace/broker/membership"
-	"millrace/broker/pace"
+	"millrace/broker/cluster/membership"
+	"millrace/broker/cluster/pace"
+	"millrace/broker/monitor/health"
 	"millrace/engine/dirs"
 	"millrace/tools/millrace/units"
 )

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/balance"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/balance"
+	"millrace/broker/cluster/membership"
 	"millrace/tools/millrace/admin"
 )
 

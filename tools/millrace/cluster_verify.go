@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/health"
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
+	"millrace/broker/monitor/health"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/meter"
 	"millrace/tools/millrace/units"

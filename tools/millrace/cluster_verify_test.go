@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/membership"
-	"millrace/tools/testkit/must"
+	"millrace/broker/cluster/membership"
+	"millrace/internal/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/cli"

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/internal/commandline"
-	"millrace/tools/testkit/must"
 )
 
 // eachFlag calls f for every flag that takes a value, of every command that runs. path has the words that name the command.

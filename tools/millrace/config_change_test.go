@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/testcluster"
 )
 
 func TestConfigSetNamesTheSettingThatWins(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 	"millrace/tools/millrace/internal/schemas"
 	"millrace/tools/millrace/server"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clientconfig"
+	"millrace/broker/config/clientconfig"
 )
 
 // shareMember is a member of a share group (KIP-932) that has one fetch in flight at a time. The share consumer of

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/engine/batch"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 )
 
 // cutBatch returns a batch of two records with a right CRC, whose compressed data lack their end.

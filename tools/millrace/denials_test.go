@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/audit"
+	"millrace/broker/request/audit"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 )
 
 // grants converts words such as "topic:read cluster:alter" to ACLs for all clients and all resources of a kind.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/engine/format"
 	"millrace/engine/offline"
 	"millrace/raft"

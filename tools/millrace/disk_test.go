@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/engine/dirs"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/coordinatorapi"
-	"millrace/broker/lag"
+	"millrace/broker/api/coordinatorapi"
+	"millrace/broker/monitor/lag"
 	"millrace/tools/millrace/units"
 )
 

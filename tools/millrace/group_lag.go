@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/lag"
+	"millrace/broker/monitor/lag"
 )
 
 // groupLag is a line of group describe: a partition with the member that reads it, or a member that reads none. What is nil is not known.

@@ -7,8 +7,8 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
-	"millrace/tools/testkit/teardown"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/teardown"
+	"millrace/internal/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/lag"
+	"millrace/broker/monitor/lag"
 )
 
 // readers has the groups that the client may describe, by name.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/lag"
+	"millrace/broker/monitor/lag"
 )
 
 // shareGroups describes those of some groups that are share groups. A cluster that does not know them has none.

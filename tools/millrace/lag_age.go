@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/lag"
+	"millrace/broker/monitor/lag"
 	"millrace/tools/millrace/internal/permitted"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/lag"
+	"millrace/broker/monitor/lag"
 )
 
 func TestLagCoversAllPartitionsInRecordsAndInTime(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/printable"
 	"millrace/engine/offline"
+	"millrace/internal/printable"
 	"millrace/tools/millrace/meter"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/acl"
 	"millrace/broker/config"
-	"millrace/broker/topicname"
+	"millrace/broker/request/topicname"
+	"millrace/broker/security/acl"
 	"millrace/engine/offline"
 	"millrace/raft"
 )

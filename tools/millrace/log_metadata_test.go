@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/acl"
+	"millrace/broker/security/acl"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 )
 
 // stoppedStandalone returns the directory of a broker with ten records in the topic orders.

@@ -11,8 +11,8 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // overwriteWAL uses every WAL file of a data directory again, so that only the segments have its records.

@@ -16,8 +16,8 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/format"
 	"millrace/engine/offline"
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/testkit/must"
 )
 
 // logDir makes a data directory with one topic: ten records in a segment and in the WAL.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 )
 
 // mirrorClient sends the requests of the mirror commands.
@@ -29,16 +29,16 @@ On a broker's machine these commands use admin.sock in the data directory. Elsew
 	}
 	c := new(mirrorClient)
 	c.register(cmd)
-	c.allow(api.Timeout + 10*time.Second)
+	c.allow(mirrorapi.Timeout + 10*time.Second)
 	cmd.PersistentFlags().BoolVar(&c.asJSON, "json", false, "print JSON")
 	cmd.AddCommand(newMirrorStart(c), newMirrorStatus(c), newMirrorPromote(c), newMirrorStop(c))
 	c.addCompletions(cmd)
 	return cmd
 }
 
-func (c *mirrorClient) call(ctx context.Context, req api.Request) (resp api.Response, err error) {
+func (c *mirrorClient) call(ctx context.Context, req mirrorapi.Request) (resp mirrorapi.Response, err error) {
 	err = c.request(ctx, func(ctx context.Context, r kmsg.Requestor) error {
-		resp, err = api.Call(ctx, r, req)
+		resp, err = mirrorapi.Call(ctx, r, req)
 		return err
 	})
 	if err != nil && resp.Error != "" {
@@ -64,7 +64,7 @@ func newMirrorStop(c *mirrorClient) *cobra.Command {
 		Long: `End a mirror: nothing is copied, forwarded or watched any more, and the brokers forget the source's credentials. No topic is
 deleted. Topics that were not promoted stay read-only.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			resp, err := c.call(cmd.Context(), api.Request{Mirror: args[0], Stop: &api.Stop{}})
+			resp, err := c.call(cmd.Context(), mirrorapi.Request{Mirror: args[0], Stop: &mirrorapi.Stop{}})
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ deleted. Topics that were not promoted stay read-only.`,
 			}
 			fmt.Fprintf(w, "The mirror %s is stopped.\n", args[0])
 			if left := resp.Stopped.ReadOnly; len(left) > 0 {
-				writeProblems(w, []api.Problem{{
+				writeProblems(w, []mirrorapi.Problem{{
 					Text: "Not promoted, and still read-only: " + someOf(left) + ".",
 					Next: fmt.Sprintf("To go on copying: millrace mirror start %[1]s, with --from-config if it had one. Then millrace mirror promote %[1]s makes them writable", quoted(args[0])),
 				}})
@@ -85,7 +85,7 @@ deleted. Topics that were not promoted stay read-only.`,
 	}
 }
 
-func writeProblems(w io.Writer, problems []api.Problem) {
+func writeProblems(w io.Writer, problems []mirrorapi.Problem) {
 	for _, p := range problems {
 		fmt.Fprintf(w, "! %s\n", withoutControls(p.Text))
 		if p.Next != "" {
@@ -94,7 +94,7 @@ func writeProblems(w io.Writer, problems []api.Problem) {
 	}
 }
 
-func writeLeftBehind(w io.Writer, problems []api.Problem) {
+func writeLeftBehind(w io.Writer, problems []mirrorapi.Problem) {
 	if len(problems) > 0 {
 		fmt.Fprintln(w, "Left behind:")
 		writeProblems(w, problems)
@@ -103,10 +103,10 @@ func writeLeftBehind(w io.Writer, problems []api.Problem) {
 
 // addCompletions lets the shell offer the names of mirrors, and of the topics that are not promoted yet.
 func (c *mirrorClient) addCompletions(cmd *cobra.Command) {
-	completion := func(names func(*api.Status) []string) cobra.CompletionFunc {
+	completion := func(names func(*mirrorapi.Status) []string) cobra.CompletionFunc {
 		return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			return offer(cmd, nil, typed, func(ctx context.Context) (all []string) {
-				resp, _ := c.call(ctx, api.Request{Mirror: strings.Join(args, ""), Status: &api.Inquiry{}})
+				resp, _ := c.call(ctx, mirrorapi.Request{Mirror: strings.Join(args, ""), Status: &mirrorapi.Inquiry{}})
 				for i := range resp.Mirrors {
 					all = append(all, names(&resp.Mirrors[i])...)
 				}
@@ -114,10 +114,10 @@ func (c *mirrorClient) addCompletions(cmd *cobra.Command) {
 			}), cobra.ShellCompDirectiveNoFileComp
 		}
 	}
-	mirrors := completion(func(m *api.Status) []string { return []string{m.Name} })
-	topics := completion(func(m *api.Status) (names []string) {
+	mirrors := completion(func(m *mirrorapi.Status) []string { return []string{m.Name} })
+	topics := completion(func(m *mirrorapi.Status) (names []string) {
 		for _, t := range m.Topics {
-			if t.State != api.Switched {
+			if t.State != mirrorapi.Switched {
 				names = append(names, t.Name)
 			}
 		}

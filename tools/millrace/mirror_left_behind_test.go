@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/mirror/api"
-	"millrace/tools/testkit/must"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/must"
 )
 
 func TestPromoteNeverCallsAnIncompleteSwitchLossless(t *testing.T) {
-	left := []api.Problem{{Text: "--since leaves out the records of t-0 below offset 9.", LeftBehind: true}}
-	for _, p := range []api.Promoted{{}, {Already: true}, {Forced: true, Losses: []api.Loss{{Topic: "t"}}}} {
+	left := []mirrorapi.Problem{{Text: "--since leaves out the records of t-0 below offset 9.", LeftBehind: true}}
+	for _, p := range []mirrorapi.Promoted{{}, {Already: true}, {Forced: true, Losses: []mirrorapi.Loss{{Topic: "t"}}}} {
 		for _, dryRun := range []bool{false, true} {
 			var out strings.Builder
 			p.Topics, p.LeftBehind = []string{"t"}, left
@@ -23,7 +23,7 @@ func TestPromoteNeverCallsAnIncompleteSwitchLossless(t *testing.T) {
 }
 
 func TestMirrorCheckFailsForAStoppedMirror(t *testing.T) {
-	if notice := (api.Report{Problems: []api.Problem{{Notice: true}}}); needsDecision(api.Status{Report: notice}) || !needsDecision(api.Status{Stopped: true}) {
+	if notice := (mirrorapi.Report{Problems: []mirrorapi.Problem{{Notice: true}}}); needsDecision(mirrorapi.Status{Report: notice}) || !needsDecision(mirrorapi.Status{Stopped: true}) {
 		t.Error("--check must pass with notices only, and fail for a mirror that is stopped")
 	}
 }

@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/tools/millrace/units"
 )
 
 func newMirrorPromote(c *mirrorClient) *cobra.Command {
-	var promote api.Promote
+	var promote mirrorapi.Promote
 	cmd := &cobra.Command{
 		Use: "promote NAME", Short: "Switch mirrored topics over, so that they take writes", Args: exactly(1),
 		Long: `Switch topics over: they become ordinary topics, with all that the source had. The switch takes all chosen topics or none, and
@@ -28,7 +28,7 @@ transactions are aborted, and new records get offsets far above the source's.`,
 			if promote.Topics, err = topicPatterns(cmd, promote.Topics); err != nil {
 				return err
 			}
-			resp, err := c.call(cmd.Context(), api.Request{Mirror: args[0], Promote: &promote})
+			resp, err := c.call(cmd.Context(), mirrorapi.Request{Mirror: args[0], Promote: &promote})
 			switch {
 			case err != nil:
 				return err
@@ -44,7 +44,7 @@ transactions are aborted, and new records get offsets far above the source's.`,
 	return cmd
 }
 
-func writePromoted(w io.Writer, p *api.Promoted, dryRun bool) error {
+func writePromoted(w io.Writer, p *mirrorapi.Promoted, dryRun bool) error {
 	topics := fmt.Sprintf("%s (%s)", someOf(p.Topics), numberOf(p.Partitions, "partition"))
 	switch {
 	case p.Already:
@@ -65,7 +65,7 @@ func writePromoted(w io.Writer, p *api.Promoted, dryRun bool) error {
 	return nil
 }
 
-func writeLosses(w io.Writer, losses []api.Loss, dryRun bool) error {
+func writeLosses(w io.Writer, losses []mirrorapi.Loss, dryRun bool) error {
 	if len(losses) == 0 {
 		return nil
 	}

@@ -7,9 +7,9 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/mirror"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/promote"
-	"millrace/tools/testkit/eventually"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/testkit/eventually"
 )
 
 func TestPromoteNamesTheWayOnAfterADeletionAtTheSource(t *testing.T) {
@@ -49,7 +49,7 @@ func TestPromoteNamesTheWayOnAfterADeletionAtTheSource(t *testing.T) {
 
 func TestMirrorCheckFailsWhileAPartitionIsUnverified(t *testing.T) {
 	for unverified, fails := range []bool{false, true} {
-		status := api.Status{Topics: []api.TopicStatus{{Name: "users", State: api.Copying, Lag: 5, Unverified: unverified}}}
+		status := mirrorapi.Status{Topics: []mirrorapi.TopicStatus{{Name: "users", State: mirrorapi.Copying, Lag: 5, Unverified: unverified}}}
 		if got := needsDecision(status); got != fails {
 			t.Errorf("%d unverified partitions: %t", unverified, got)
 		}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/survey"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/tools/millrace/server"
 	"millrace/tools/millrace/units"
 )
@@ -40,7 +40,7 @@ The command reads --from-config, and the stores and the keytab that it names, on
 			if err != nil {
 				return err
 			}
-			resp, err := c.call(cmd.Context(), api.Request{Mirror: args[0], Start: start})
+			resp, err := c.call(cmd.Context(), mirrorapi.Request{Mirror: args[0], Start: start})
 			switch {
 			case err != nil:
 				return err
@@ -68,8 +68,8 @@ The command reads --from-config, and the stores and the keytab that it names, on
 }
 
 // request returns what the flags ask for. Flags that are not given stay empty.
-func (o *mirrorStart) request(cmd *cobra.Command) (_ *api.Start, err error) {
-	s := &api.Start{AcceptLoss: o.acceptLoss, DryRun: o.dryRun}
+func (o *mirrorStart) request(cmd *cobra.Command) (_ *mirrorapi.Start, err error) {
+	s := &mirrorapi.Start{AcceptLoss: o.acceptLoss, DryRun: o.dryRun}
 	given := cmd.Flags().Changed
 	if s.Topics, err = topicPatterns(cmd, o.topics); err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (o *mirrorStart) request(cmd *cobra.Command) (_ *api.Start, err error) {
 }
 
 // readSource sets the addresses and the login of s.
-func (o *mirrorStart) readSource(s *api.Start, hasFrom bool) error {
+func (o *mirrorStart) readSource(s *mirrorapi.Start, hasFrom bool) error {
 	from := o.from
 	if o.configFile != "" {
 		settings, _, err := readClientSettings("--from-config", o.configFile)
@@ -149,7 +149,7 @@ func topicPatterns(cmd *cobra.Command, list []string) (patterns []string, err er
 	return patterns, nil
 }
 
-func writeStarted(w io.Writer, name string, s *api.Started) {
+func writeStarted(w io.Writer, name string, s *mirrorapi.Started) {
 	for _, sentence := range s.Accepted {
 		fmt.Fprintln(w, withoutControls(sentence))
 	}
@@ -157,7 +157,7 @@ func writeStarted(w io.Writer, name string, s *api.Started) {
 	writeProblems(w, s.Problems)
 }
 
-func writeSurvey(w io.Writer, s *api.Started, access bool) error {
+func writeSurvey(w io.Writer, s *mirrorapi.Started, access bool) error {
 	found := survey.Result{Bytes: -1}
 	if len(s.Survey) > 0 {
 		if err := json.Unmarshal(s.Survey, &found); err != nil {

@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 	"millrace/tools/millrace/units"
 )
 
 func newMirrorStatus(c *mirrorClient) *cobra.Command {
-	var inquiry api.Inquiry
+	var inquiry mirrorapi.Inquiry
 	var check bool
 	cmd := &cobra.Command{
 		Use: "status [NAME]", Short: "Show how far the copy is, and what needs a decision", Args: atMost(1),
@@ -28,13 +28,13 @@ the time to catch up. WRITERS AT THE SOURCE counts the producers of the last min
 --offsets prints lines of group, topic, partition and offset, for kafka-consumer-groups.sh --reset-offsets --from-file. It has the
 groups that have moved here. The offsets at which topics were promoted appear as the group NAME-switch.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			resp, err := c.call(cmd.Context(), api.Request{Mirror: strings.Join(args, ""), Status: &inquiry})
+			resp, err := c.call(cmd.Context(), mirrorapi.Request{Mirror: strings.Join(args, ""), Status: &inquiry})
 			if err != nil {
 				return err
 			}
 			switch w := cmd.OutOrStdout(); {
 			case c.asJSON:
-				err = writeJSON(w, append([]api.Status{}, resp.Mirrors...))
+				err = writeJSON(w, append([]mirrorapi.Status{}, resp.Mirrors...))
 			case inquiry.Offsets:
 				err = writeMirrorOffsets(w, cmd.ErrOrStderr(), resp.Mirrors)
 			default:
@@ -52,12 +52,12 @@ groups that have moved here. The offsets at which topics were promoted appear as
 	return cmd
 }
 
-func needsDecision(m api.Status) bool {
-	return m.Stopped || slices.ContainsFunc(m.Problems, func(p api.Problem) bool { return !p.Notice }) ||
-		slices.ContainsFunc(m.Topics, func(t api.TopicStatus) bool { return t.Unverified > 0 })
+func needsDecision(m mirrorapi.Status) bool {
+	return m.Stopped || slices.ContainsFunc(m.Problems, func(p mirrorapi.Problem) bool { return !p.Notice }) ||
+		slices.ContainsFunc(m.Topics, func(t mirrorapi.TopicStatus) bool { return t.Unverified > 0 })
 }
 
-func writeMirrors(w io.Writer, mirrors []api.Status, partitions bool) error {
+func writeMirrors(w io.Writer, mirrors []mirrorapi.Status, partitions bool) error {
 	if len(mirrors) == 0 {
 		fmt.Fprintln(w, "There is no mirror. To start one: millrace mirror start NAME --from HOST:PORT")
 	}
@@ -83,18 +83,18 @@ func writeMirrors(w io.Writer, mirrors []api.Status, partitions bool) error {
 }
 
 // idlePatterns returns a notice for each of a mirror's names and patterns that selects no topic, as a mistyped one does.
-func idlePatterns(m *api.Status) (notices []api.Problem) {
+func idlePatterns(m *mirrorapi.Status) (notices []mirrorapi.Problem) {
 	for _, p := range m.Patterns {
 		matches := func(topic string) bool { return topic != "" && raft.MatchTopic([]string{p}, topic) }
-		if !strings.HasPrefix(p, "!") && !slices.ContainsFunc(m.Topics, func(t api.TopicStatus) bool { return matches(t.Name) }) &&
-			!slices.ContainsFunc(m.Problems, func(other api.Problem) bool { return matches(other.Topic) }) {
-			notices = append(notices, api.Problem{Text: fmt.Sprintf("The mirror copies no topic %s.", p), Notice: true})
+		if !strings.HasPrefix(p, "!") && !slices.ContainsFunc(m.Topics, func(t mirrorapi.TopicStatus) bool { return matches(t.Name) }) &&
+			!slices.ContainsFunc(m.Problems, func(other mirrorapi.Problem) bool { return matches(other.Topic) }) {
+			notices = append(notices, mirrorapi.Problem{Text: fmt.Sprintf("The mirror copies no topic %s.", p), Notice: true})
 		}
 	}
 	return notices
 }
 
-func mirrorHeadline(m *api.Status) string {
+func mirrorHeadline(m *mirrorapi.Status) string {
 	parts := []string{fmt.Sprintf("Mirror %s of %s", m.Name, strings.Join(m.From, ","))}
 	if m.Stopped {
 		return parts[0] + ": stopped"
@@ -111,10 +111,10 @@ func mirrorHeadline(m *api.Status) string {
 	return strings.Join(parts, ", ")
 }
 
-func mirrorTopicTable(m *api.Status) *table {
+func mirrorTopicTable(m *mirrorapi.Status) *table {
 	t := newTable("TOPIC", "STATE", "BEHIND", "LAG", "RATE", "LEFT", "WRITERS AT THE SOURCE")
 	for _, topic := range m.Topics {
-		if topic.State == api.Switched {
+		if topic.State == mirrorapi.Switched {
 			t.row(topic.Name, topic.State, nil, nil, nil, nil, topic.Writers)
 			continue
 		}
@@ -127,7 +127,7 @@ func mirrorTopicTable(m *api.Status) *table {
 	return t
 }
 
-func mirrorPartitionTable(m *api.Status) *table {
+func mirrorPartitionTable(m *mirrorapi.Status) *table {
 	known := func(n int64) any {
 		if n < 0 {
 			return nil
@@ -138,7 +138,7 @@ func mirrorPartitionTable(m *api.Status) *table {
 	for _, topic := range m.Topics {
 		for _, p := range topic.Details {
 			behind := briefly(p.BehindMillis)
-			if topic.State == api.Switched {
+			if topic.State == mirrorapi.Switched {
 				behind = ""
 			}
 			t.row(topic.Name, p.Partition, topic.State, known(int64(p.Leader)), known(p.End), known(p.SourceEnd), behind, known(p.SwitchOffset))
@@ -155,7 +155,7 @@ func briefly(millis int64) string {
 	return units.FormatDuration(time.Duration(millis) * time.Millisecond)
 }
 
-func writeMirrorGroups(w io.Writer, groups []api.Group) {
+func writeMirrorGroups(w io.Writer, groups []mirrorapi.Group) {
 	byState := map[string][]string{}
 	for _, g := range groups {
 		byState[g.State] = append(byState[g.State], withoutControls(g.Name))
@@ -170,7 +170,7 @@ func writeMirrorGroups(w io.Writer, groups []api.Group) {
 }
 
 // writeMirrorOffsets prints CSV. Problems go to notices, because offsets may be missing then.
-func writeMirrorOffsets(w, notices io.Writer, mirrors []api.Status) error {
+func writeMirrorOffsets(w, notices io.Writer, mirrors []mirrorapi.Status) error {
 	var rows [][]string
 	add := func(group, topic string, partition int32, offset int64) {
 		rows = append(rows, []string{group, topic, fmt.Sprint(partition), fmt.Sprint(offset)})
@@ -182,7 +182,7 @@ func writeMirrorOffsets(w, notices io.Writer, mirrors []api.Status) error {
 		}
 		for _, topic := range m.Topics {
 			for _, p := range topic.Details {
-				if topic.State == api.Switched && p.SwitchOffset >= 0 {
+				if topic.State == mirrorapi.Switched && p.SwitchOffset >= 0 {
 					add(m.Name+"-switch", topic.Name, p.Partition, p.SwitchOffset)
 				}
 			}

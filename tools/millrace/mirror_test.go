@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 )
 
 func hasTexts(t *testing.T, out string, texts ...string) {
@@ -58,8 +58,8 @@ func TestAMirrorFromDryRunToStop(t *testing.T) {
 	hasTexts(t, s.run("mirror", "promote", "old", "--topics", "orders"), "orders (1 partition). No record was lost")
 	hasTexts(t, s.run("mirror", "status", "old", "--offsets"), "billing,orders,0,2 old-switch,orders,0,2")
 	s.says("", "topic trim orders --before 1 --dry-run", "would delete 1 of 2 records")
-	var all []api.Status
-	if err := json.Unmarshal([]byte(s.run("mirror", "status", "--json")), &all); err != nil || all[0].Topics[0].State != api.Switched {
+	var all []mirrorapi.Status
+	if err := json.Unmarshal([]byte(s.run("mirror", "status", "--json")), &all); err != nil || all[0].Topics[0].State != mirrorapi.Switched {
 		t.Errorf("%+v, %v", all, err)
 	}
 	hasTexts(t, s.run("mirror", "stop", "old"), "still read-only: sums")
@@ -67,9 +67,9 @@ func TestAMirrorFromDryRunToStop(t *testing.T) {
 }
 
 func TestMirrorStatusNamesWhatSelectsNoTopic(t *testing.T) {
-	notices := idlePatterns(&api.Status{
-		Patterns: []string{"ordrs", "pay*", "secret", "!test*"}, Topics: []api.TopicStatus{{Name: "payments"}},
-		Report: api.Report{Problems: []api.Problem{{Topic: "secret"}}},
+	notices := idlePatterns(&mirrorapi.Status{
+		Patterns: []string{"ordrs", "pay*", "secret", "!test*"}, Topics: []mirrorapi.TopicStatus{{Name: "payments"}},
+		Report: mirrorapi.Report{Problems: []mirrorapi.Problem{{Topic: "secret"}}},
 	})
 	if len(notices) != 1 || notices[0].Text != "The mirror copies no topic ordrs." {
 		t.Errorf("the notices are %+v", notices)
@@ -95,7 +95,7 @@ func TestMistakesInMirrorFlagsAreNamed(t *testing.T) {
 func TestMirrorStatusShowsNamesAsText(t *testing.T) {
 	const name = "a\x1b[2J\nb"
 	var out strings.Builder
-	err := writeMirrors(&out, []api.Status{{Report: api.Report{Groups: []api.Group{{Name: name, State: "moved"}}, Problems: []api.Problem{{Text: name, Next: name}}}}}, false)
+	err := writeMirrors(&out, []mirrorapi.Status{{Report: mirrorapi.Report{Groups: []mirrorapi.Group{{Name: name, State: "moved"}}, Problems: []mirrorapi.Problem{{Text: name, Next: name}}}}}, false)
 	if err != nil || strings.Count(out.String(), `a\x1b[2J\nb`) != 3 {
 		t.Errorf("%q, %v", out.String(), err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clientconfig"
 	"millrace/broker/config"
+	"millrace/broker/config/clientconfig"
 	"millrace/tools/millrace/internal/permitted"
 )
 

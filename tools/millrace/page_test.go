@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // pageOf runs millrace page, and returns the status and the records of the topic t that it serves.

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/userfile"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
-	"millrace/broker/producers"
+	"millrace/broker/monitor/producers"
+	"millrace/broker/security/auth"
 	"millrace/tools/millrace/cli"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/tools/millrace/units"
 )
 

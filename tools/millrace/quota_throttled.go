@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server"

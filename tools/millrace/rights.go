@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clientconfig"
+	"millrace/broker/config/clientconfig"
 	"millrace/tools/millrace/bench"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/must"
 	"millrace/raft"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 func TestServerFlagsStandBeforeAndAfterTheSubcommand(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
+	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/server"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
-	"millrace/tools/testkit/testcluster"
 )
 
 // authorizing starts a broker with an authorizer and returns what runs commands against it over its socket.

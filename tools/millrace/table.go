@@ -6,7 +6,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 )
 
 // table prints rows in columns, or as JSON objects when asked for.

@@ -16,10 +16,10 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/config"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/teardown"
+	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/teardown"
-	"millrace/tools/testkit/testcluster"
 )
 
 // localBroker is a standalone broker with a socket and an admin address, as the server starts it.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 	"millrace/tools/millrace/admin"
 )
 

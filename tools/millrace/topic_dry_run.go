@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/tools/millrace/internal/permitted"
 )
 
@@ -102,14 +102,14 @@ func mirroredTopics(ctx context.Context, client *kgo.Client, notices io.Writer) 
 		notef(notices, "a topic that a mirror copies cannot be trimmed; the check for that needs the permission Alter on the cluster")
 		return nil
 	}
-	resp, err := api.Call(ctx, client, api.Request{Status: new(api.Inquiry)})
-	if err != nil && !errors.Is(err, api.ErrUnsupported) {
+	resp, err := mirrorapi.Call(ctx, client, mirrorapi.Request{Status: new(mirrorapi.Inquiry)})
+	if err != nil && !errors.Is(err, mirrorapi.ErrUnsupported) {
 		notef(notices, "a topic that a mirror copies cannot be trimmed; the check for that has failed: %v", err)
 	}
 	copies := map[string]bool{}
 	for _, m := range resp.Mirrors {
 		for _, t := range m.Topics {
-			copies[t.Name] = t.State != api.Switched
+			copies[t.Name] = t.State != mirrorapi.Switched
 		}
 	}
 	return copies

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
 )
 
 // undoPage runs the commands of docs/undo.md, with the files that they name in a folder of its own.

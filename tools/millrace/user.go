@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 	"millrace/tools/millrace/admin"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/adminapi"
-	"millrace/broker/auth"
+	"millrace/broker/api/adminapi"
+	"millrace/broker/security/auth"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/userfile"
 )

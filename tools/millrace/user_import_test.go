@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 )
 
 func dumpedUser(t *testing.T, name string, keyBytes int) string {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 )
 
 // withoutControls escapes what a terminal would obey. Any client of the source can name a group.

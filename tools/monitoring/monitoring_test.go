@@ -14,9 +14,9 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/broker/tier/store"
+	"millrace/internal/testkit/teardown"
+	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/testkit/teardown"
-	"millrace/tools/testkit/testcluster"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"

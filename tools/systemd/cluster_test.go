@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/engine/format"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/process"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/process"
+	"millrace/internal/testkit/testcluster"
 )
 
 // binary returns MILLRACE_BIN, or builds the broker.

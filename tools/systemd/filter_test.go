@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // underFilter is the first argument with which the test binary installs a filter and executes another program.

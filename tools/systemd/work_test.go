@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/process"
 )
 
 // A denied call raises SIGSYS here. That ends the broker with the stack of the caller, even where it would ignore an error.

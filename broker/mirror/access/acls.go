@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/acl"
-	"millrace/broker/errcode"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/security/acl"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -134,21 +134,21 @@ func (r *round) compareACLs(theirs []raft.ACL) (aclChange, error) {
 	return change, nil
 }
 
-func invalidNotice(invalid []string) api.Problem {
-	return api.Problem{Notice: true, LeftBehind: true, Text: fmt.Sprintf("ACLs that are not valid here are not copied (%d). The first is %s", len(invalid), invalid[0])}
+func invalidNotice(invalid []string) mirrorapi.Problem {
+	return mirrorapi.Problem{Notice: true, LeftBehind: true, Text: fmt.Sprintf("ACLs that are not valid here are not copied (%d). The first is %s", len(invalid), invalid[0])}
 }
 
 // reportHeld reports the changes that would stop writes to switched topics, and the ALLOWs that must not come without them.
 func (r *round) reportHeld(held, allows []raft.ACL) {
 	const next = "Make the changes that you want here, with millrace acl."
 	if len(held) > 0 {
-		r.notices = append(r.notices, api.Problem{
+		r.notices = append(r.notices, mirrorapi.Problem{
 			Text: fmt.Sprintf("Changes of ACLs that would stop writes to switched topics are not copied (%d). The first concerns %s.", len(held), acl.Text(&held[0])), Next: next,
 			Notice: !slices.ContainsFunc(held, func(a raft.ACL) bool { return a.Operation == int8(kmsg.ACLOperationAll) }), // All concerns reads too
 		})
 	}
 	if len(allows) > 0 {
-		r.notices = append(r.notices, api.Problem{
+		r.notices = append(r.notices, mirrorapi.Problem{
 			Text: fmt.Sprintf("ACLs that would allow too much without a DENY that is not copied are not copied either (%d). The first is %s.", len(allows), acl.Text(&allows[0])), Next: next,
 		})
 	}

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/broker/request"
 	"millrace/raft"
 
@@ -54,12 +54,12 @@ type Copier struct {
 	// rounds has a channel for each round under way, which is closed at its end. The rounds of a mirror follow each other, so that
 	// an older read is never applied after a newer one.
 	rounds   map[string]chan struct{}
-	problems map[string][]api.Problem
+	problems map[string][]mirrorapi.Problem
 }
 
 // New returns a Copier.
 func New(o Options) *Copier {
-	return &Copier{o: o, rounds: map[string]chan struct{}{}, problems: map[string][]api.Problem{}}
+	return &Copier{o: o, rounds: map[string]chan struct{}{}, problems: map[string][]mirrorapi.Problem{}}
 }
 
 // Run implements link.Companion.
@@ -82,7 +82,7 @@ func (c *Copier) Check(ctx context.Context, s link.Session, _ []string) error { 
 func (*Copier) Finish(context.Context, link.Session, []string) error { return nil }
 
 // Report implements link.Companion.
-func (c *Copier) Report(_ context.Context, mirror string, _ bool, r *api.Report) {
+func (c *Copier) Report(_ context.Context, mirror string, _ bool, r *mirrorapi.Report) {
 	m := c.o.Image().Mirror(mirror)
 	if m == nil || !c.o.Copies() {
 		return
@@ -99,7 +99,7 @@ func (c *Copier) Report(_ context.Context, mirror string, _ bool, r *api.Report)
 	r.Problems = append(r.Problems, c.problems[mirror]...)
 }
 
-func (c *Copier) setProblems(mirror string, problems []api.Problem) {
+func (c *Copier) setProblems(mirror string, problems []mirrorapi.Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.problems[mirror] = problems; problems == nil {
@@ -114,7 +114,7 @@ type round struct {
 	mirror   *raft.Mirror
 	client   *request.Context // in whose name this cluster is changed
 	switched []string         // sorted names of the mirror's topics that are switched, or being switched
-	notices  []api.Problem
+	notices  []mirrorapi.Problem
 }
 
 // copy runs a round, if this node has to.
@@ -151,7 +151,7 @@ func (c *Copier) copy(ctx context.Context, s link.Session) error {
 	}
 	for _, err := range []error{aclErr, quotaErr} {
 		if err != nil {
-			r.notices = append(r.notices, api.Problem{Text: "T" + strings.TrimSuffix(err.Error()[1:], ".") + ".", Next: fmt.Sprintf(next, s.Mirror)})
+			r.notices = append(r.notices, mirrorapi.Problem{Text: "T" + strings.TrimSuffix(err.Error()[1:], ".") + ".", Next: fmt.Sprintf(next, s.Mirror)})
 		}
 	}
 	for i := range r.notices {
@@ -162,7 +162,7 @@ func (c *Copier) copy(ctx context.Context, s link.Session) error {
 }
 
 // store keeps the problems of a round in the ledger, where they outlast the mirror's last switch.
-func (c *Copier) store(ctx context.Context, mirror string, problems []api.Problem) error {
+func (c *Copier) store(ctx context.Context, mirror string, problems []mirrorapi.Problem) error {
 	var left []ledger.Entry
 	for _, p := range problems {
 		left = append(left, ledger.Entry{Text: p.Text, Next: p.Next})

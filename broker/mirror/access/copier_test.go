@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/errcode"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/broker/request"
 	"millrace/raft"
 	"millrace/raft/simraft"
@@ -149,7 +149,7 @@ func TestOnlyCopiedACLsAreRemoved(t *testing.T) {
 	w.follow("no authorizer", nil, allRead, notEve, appWrites)
 	w.code = errcode.ClusterAuthorizationFailed
 	w.fail("a failed read", nil, allRead, notEve, appWrites)
-	var r api.Report
+	var r mirrorapi.Report
 	if w.copier.Report(t.Context(), "old", false, &r); r.ACLs != 2 || len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Text, "denies Describe") {
 		t.Errorf("%+v", r)
 	}
@@ -191,7 +191,7 @@ func TestNoAllowComesWithoutItsDeny(t *testing.T) {
 	w.promote("t")
 	everything, noGuest := rule(allow, "User:*", kmsg.ACLOperationAll, "*"), rule(deny, "User:guest", kmsg.ACLOperationAll, "*")
 	w.follow("a DENY that is held", []raft.ACL{everything, noGuest, appWrites}, guestAway, appWrites)
-	var r api.Report
+	var r mirrorapi.Report
 	if w.copier.Report(t.Context(), "old", false, &r); len(r.Problems) != 2 || r.Problems[0].Notice || r.Problems[1].Notice {
 		t.Errorf("%+v", r)
 	}

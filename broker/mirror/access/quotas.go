@@ -7,11 +7,11 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/errcode"
-	"millrace/broker/logging"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
-	"millrace/broker/quota"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/security/quota"
+	"millrace/internal/logging"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -54,14 +54,14 @@ func limitsOf(resp *kmsg.DescribeClientQuotasResponse) (all map[string]limit, un
 }
 
 // readQuotas returns all quotas of the source, and a notice if it has some that this cluster cannot have.
-func readQuotas(ctx context.Context, src link.Source) (all map[string]limit, notices []api.Problem, err error) {
+func readQuotas(ctx context.Context, src link.Source) (all map[string]limit, notices []mirrorapi.Problem, err error) {
 	resp, err := src.Any(ctx, kmsg.NewPtrDescribeClientQuotasRequest())
 	if err != nil {
 		return nil, nil, err
 	}
 	all, unknown, err := limitsOf(resp.(*kmsg.DescribeClientQuotasResponse))
 	if len(unknown) > 0 {
-		notices = []api.Problem{{Notice: true, LeftBehind: true, Text: "Quotas for these types of entities are not copied: " + logging.List(unknown) + "."}}
+		notices = []mirrorapi.Problem{{Notice: true, LeftBehind: true, Text: "Quotas for these types of entities are not copied: " + logging.List(unknown) + "."}}
 	}
 	return all, notices, err
 }
@@ -88,7 +88,7 @@ func (r *round) copyQuotas(ctx context.Context) error {
 		}
 	}
 	if slices.Sort(kept); len(kept) > 0 {
-		r.notices = append(r.notices, api.Problem{
+		r.notices = append(r.notices, mirrorapi.Problem{
 			Notice: true, Text: "Quotas that were set here keep their values, which differ from the source's: " + logging.List(kept) + ".", Next: "Remove one here to let it follow the source.",
 		})
 	}
@@ -127,7 +127,7 @@ func (r *round) alterQuotas(ctx context.Context, list []limit, remove bool) erro
 			case result.ErrorCode != errcode.InvalidRequest && err != nil:
 				return err
 			case err != nil && len(r.notices) < noticesMax:
-				r.notices = append(r.notices, api.Problem{Notice: true, Text: fmt.Sprintf("The quota %s of %s is not copied: %v", now[i].name, now[i].resource, err)})
+				r.notices = append(r.notices, mirrorapi.Problem{Notice: true, Text: fmt.Sprintf("The quota %s of %s is not copied: %v", now[i].name, now[i].resource, err)})
 			}
 		}
 		list = later

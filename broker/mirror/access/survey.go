@@ -9,11 +9,11 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/acl"
-	"millrace/broker/errcode"
-	"millrace/broker/logging"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/security/acl"
+	"millrace/internal/logging"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,7 +30,7 @@ type Here struct {
 // Found is what Survey has found.
 type Found struct {
 	ACLs, Quotas int
-	Problems     []api.Problem
+	Problems     []mirrorapi.Problem
 }
 
 // decisive has the settings that decide about access beside the ACLs, and that no mirror can copy.
@@ -59,7 +59,7 @@ func (f *Found) checkACLs(acls []raft.ACL) {
 		switch a := &acls[i]; {
 		case acl.Fault(a) == "":
 		case denies(a):
-			f.Problems = append(f.Problems, api.Problem{
+			f.Problems = append(f.Problems, mirrorapi.Problem{
 				Text: fmt.Sprintf("No ACL can be copied, because %s is not valid here: %s", acl.Text(a), acl.Fault(a)), Next: "Remove it at the source, or leave out --access.", LeftBehind: true,
 			})
 			return
@@ -74,7 +74,7 @@ func (f *Found) checkACLs(acls []raft.ACL) {
 
 func (f *Found) unknown(what string, err error) {
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
-		f.Problems = append(f.Problems, api.Problem{Text: fmt.Sprintf("The source does not tell %s: %v.", what, err)})
+		f.Problems = append(f.Problems, mirrorapi.Problem{Text: fmt.Sprintf("The source does not tell %s: %v.", what, err)})
 	}
 }
 
@@ -97,7 +97,7 @@ func (f *Found) compareUsers(ctx context.Context, src link.Source, here Here) er
 	}
 	if slices.Sort(missing); len(missing) > 0 {
 		users := map[bool]string{true: "user", false: "users"}[len(missing) == 1]
-		f.Problems = append(f.Problems, api.Problem{
+		f.Problems = append(f.Problems, mirrorapi.Problem{
 			Text: fmt.Sprintf("%d %s cannot log in here: %s.", len(missing), users, logging.List(missing)), Next: "See millrace user import.",
 		})
 	}
@@ -135,11 +135,11 @@ func (f *Found) compareSetting(c *kmsg.DescribeConfigsResponseResourceConfig, ou
 	theirs := *cmp.Or(c.Value, new(string))
 	switch {
 	case c.Value == nil && c.Source != kmsg.ConfigSourceDefaultConfig:
-		f.Problems = append(f.Problems, api.Problem{
+		f.Problems = append(f.Problems, mirrorapi.Problem{
 			Text: fmt.Sprintf("The source sets %s, and does not tell its value. Here it is %q.", c.Name, ours), Next: "Compare it with the source's server.properties.",
 		})
 	case strings.Join(strings.Fields(theirs), "") != strings.Join(strings.Fields(ours), ""):
-		f.Problems = append(f.Problems, api.Problem{
+		f.Problems = append(f.Problems, mirrorapi.Problem{
 			Text: fmt.Sprintf("%s is %q at the source, and %q here.", c.Name, theirs, ours), Next: "Clients may have other permissions here. Set it on every node.",
 		})
 	}

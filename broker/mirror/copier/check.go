@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/mirror/link"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"millrace/broker/mirror/api"
-	"millrace/engine/disabledrules"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -31,7 +31,7 @@ func isCompacted(img *raft.Image, topic string) bool {
 }
 
 // StoppedProblem is FaultProblem with advice that fits the topic's cleanup policy.
-func StoppedProblem(img *raft.Image, mirror, topic string, index int32, f raft.MirrorFault) api.Problem {
+func StoppedProblem(img *raft.Image, mirror, topic string, index int32, f raft.MirrorFault) mirrorapi.Problem {
 	problem := FaultProblem(mirror, topic, index, f)
 	if f.Kind == raft.MirrorSourceLost && f.From > 0 && isCompacted(img, topic) {
 		problem.Next = "To drop them, and copy the partition anew because it is compacted: " + acceptCommand(mirror, topic)
@@ -40,17 +40,17 @@ func StoppedProblem(img *raft.Image, mirror, topic string, index int32, f raft.M
 }
 
 // FaultProblem describes a partition that is stopped.
-func FaultProblem(mirror, topic string, index int32, f raft.MirrorFault) api.Problem {
+func FaultProblem(mirror, topic string, index int32, f raft.MirrorFault) mirrorapi.Problem {
 	accept := acceptCommand(mirror, topic)
 	switch {
 	case f.Kind == raft.MirrorSourceLost && f.From == 0:
-		return api.Problem{Topic: topic, Next: keepFirst(mirror, topic) + " To drop them and copy anew: " + accept, Text: fmt.Sprintf(
+		return mirrorapi.Problem{Topic: topic, Next: keepFirst(mirror, topic) + " To drop them and copy anew: " + accept, Text: fmt.Sprintf(
 			"%s-%d is stopped: the source lost records 0 to %d, or has created the topic again. They are still here.", topic, index, f.To-1)}
 	case f.Kind == raft.MirrorSourceLost:
-		return api.Problem{Topic: topic, Next: "To drop them: " + accept, Text: fmt.Sprintf(
+		return mirrorapi.Problem{Topic: topic, Next: "To drop them: " + accept, Text: fmt.Sprintf(
 			"%s-%d is stopped: the source lost records %d to %d. They are still here.", topic, index, f.From, f.To-1)}
 	}
-	return api.Problem{
+	return mirrorapi.Problem{
 		Topic: topic,
 		Text: fmt.Sprintf("%s-%d is stopped: the source removed tombstones or transaction markers among offsets %d to %d before they were copied, "+
 			"so deleted keys or aborted records may live on here.", topic, index, f.From, f.To-1),

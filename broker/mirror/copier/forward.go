@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"

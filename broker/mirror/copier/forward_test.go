@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
 )
 

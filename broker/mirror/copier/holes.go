@@ -10,7 +10,7 @@ import (
 	"millrace/broker/mirror/ledger"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

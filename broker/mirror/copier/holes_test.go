@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"millrace/engine/batch"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestHolesAreBeforeAndInsideBatches(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"

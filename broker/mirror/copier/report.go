@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
 // Report is the state of the partitions of a mirror that one node leads.
 type Report struct {
 	Partitions []Partition
-	Problems   []api.Problem
+	Problems   []mirrorapi.Problem
 }
 
 // Partition is the state of one partition. Durations are up to the time of the report.
@@ -57,7 +57,7 @@ func (c *Copier) Report() (r Report) {
 	if c.sourceErr != nil {
 		r.Problems = append(r.Problems, c.sourceProblem(now))
 	} else if c.throttled(now) {
-		r.Problems = append(r.Problems, api.Problem{Text: "A quota at the source throttles the copy.", Next: raiseQuota, Notice: true})
+		r.Problems = append(r.Problems, mirrorapi.Problem{Text: "A quota at the source throttles the copy.", Next: raiseQuota, Notice: true})
 	}
 	for _, p := range c.sorted {
 		s := Partition{
@@ -80,7 +80,7 @@ func (c *Copier) Report() (r Report) {
 			c.reportTrouble(p, now, &problems)
 		}
 		if end := p.log.AppendedEnd(); p.checked && !p.needsWitness() && end > startOf(p) && c.sourceEpochAt(p, end-1) == noEpoch {
-			problems.add(p, api.Problem{Text: "%s ends in messages of an old format, which have no leader epoch, so the mirror would not notice if the source lost them.", Notice: true})
+			problems.add(p, mirrorapi.Problem{Text: "%s ends in messages of an old format, which have no leader epoch, so the mirror would not notice if the source lost them.", Notice: true})
 		}
 		r.Partitions = append(r.Partitions, s)
 	}
@@ -89,12 +89,12 @@ func (c *Copier) Report() (r Report) {
 }
 
 // sourceProblem describes sourceErr. mu must be held.
-func (c *Copier) sourceProblem(now time.Time) api.Problem {
+func (c *Copier) sourceProblem(now time.Time) mirrorapi.Problem {
 	cause := strings.TrimSuffix(c.sourceErr.Error(), ".") + "."
 	if !slices.ContainsFunc(c.Image().MirrorTopics(c.Mirror.Name), (*raft.Topic).Mirrored) {
-		return api.Problem{Text: "Late writes to the source cannot be seen: " + cause, Next: "All topics are switched. If the source was turned off: millrace mirror stop " + c.Mirror.Name}
+		return mirrorapi.Problem{Text: "Late writes to the source cannot be seen: " + cause, Next: "All topics are switched. If the source was turned off: millrace mirror stop " + c.Mirror.Name}
 	}
-	return api.Problem{Text: "Nothing is copied: " + cause, Next: c.nextForSource(now)}
+	return mirrorapi.Problem{Text: "Nothing is copied: " + cause, Next: c.nextForSource(now)}
 }
 
 // nextForSource says what to do about sourceErr. mu must be held.
@@ -142,10 +142,10 @@ func (c *Copier) copiesWith(p *part) bool { return !c.Mirror.Stopped && p.copies
 // reportTrouble adds why a partition is not copied, or makes no progress. mu must be held.
 func (c *Copier) reportTrouble(p *part, now time.Time, problems *problemList) {
 	if t := p.trouble; p.troubled(now) {
-		problems.add(p, api.Problem{Text: "%s is not copied: " + strings.TrimSuffix(t.text, ".") + ".", Next: t.next})
+		problems.add(p, mirrorapi.Problem{Text: "%s is not copied: " + strings.TrimSuffix(t.text, ".") + ".", Next: t.next})
 	} else if t.text == "" && p.heard && p.lag() > 0 && now.Sub(p.advancedAt) > stalled && now.Sub(c.rate.paidUntil) > stalled {
 		if cause, next := c.whyStalled(p, now); cause != "" {
-			problems.add(p, api.Problem{Text: "%s makes no progress: " + cause + ".", Next: next})
+			problems.add(p, mirrorapi.Problem{Text: "%s makes no progress: " + cause + ".", Next: next})
 		}
 	}
 }
@@ -173,26 +173,26 @@ func (c *Copier) whyStalled(p *part, now time.Time) (cause, next string) {
 func (c *Copier) reportLate(p *part, problems *problemList) {
 	switch from := p.meta.Switch.End; {
 	case p.late.direct > 0:
-		problems.add(p, api.Problem{
+		problems.add(p, mirrorapi.Problem{
 			Text: fmt.Sprintf("%%s: the source has offsets %d to %d from beyond the switch. They are not here.", from, p.late.end-1),
 			Next: "Move their producers here, and copy these records if they are needed. Only an ACL at the source prevents such writes.", LeftBehind: true,
 		})
 	case p.late.denied:
-		problems.add(p, api.Problem{Text: "%s: the source denies Read, so late writes there cannot be seen.", Notice: true})
+		problems.add(p, mirrorapi.Problem{Text: "%s: the source denies Read, so late writes there cannot be seen.", Notice: true})
 	case p.late.forwarded > 0:
-		problems.add(p, api.Problem{Text: "%s: the source took forwarded batches after the switch. They were not acknowledged, and their producers repeat them here.", Notice: true})
+		problems.add(p, mirrorapi.Problem{Text: "%s: the source took forwarded batches after the switch. They were not acknowledged, and their producers repeat them here.", Notice: true})
 	}
 }
 
 // problemList joins equal problems of a topic's partitions. Their text begins with %s, which stands for the partitions.
 type problemList struct {
-	order []api.Problem
-	parts map[api.Problem][]int32
+	order []mirrorapi.Problem
+	parts map[mirrorapi.Problem][]int32
 }
 
-func (l *problemList) add(p *part, problem api.Problem) {
+func (l *problemList) add(p *part, problem mirrorapi.Problem) {
 	if problem.Topic = p.name; l.parts == nil {
-		l.parts = map[api.Problem][]int32{}
+		l.parts = map[mirrorapi.Problem][]int32{}
 	}
 	if l.parts[problem] == nil {
 		l.order = append(l.order, problem)
@@ -200,7 +200,7 @@ func (l *problemList) add(p *part, problem api.Problem) {
 	l.parts[problem] = append(l.parts[problem], p.index)
 }
 
-func (l *problemList) list() (all []api.Problem) {
+func (l *problemList) list() (all []mirrorapi.Problem) {
 	for _, p := range l.order {
 		name := fmt.Sprintf("%s-%d", p.Topic, l.parts[p][0])
 		if more := len(l.parts[p]) - 1; more > 0 {

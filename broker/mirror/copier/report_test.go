@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine"
 	"millrace/raft"
 

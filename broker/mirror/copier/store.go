@@ -11,7 +11,7 @@ import (
 	"millrace/broker/mirror/legacy"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

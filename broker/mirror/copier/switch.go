@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"millrace/broker/internal/livekeys"
+	"millrace/broker/cluster/livekeys"
 	"millrace/broker/mirror/ledger"
 	"millrace/raft"
 

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/legacy"
+	"millrace/broker/protocol/errcode"
 	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/raft"

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/link"
-	"millrace/engine/disabledrules"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/txn"
 	"millrace/broker/mirror/link"
 	"millrace/broker/request"
-	"millrace/broker/topicname"
-	"millrace/broker/txn"
+	"millrace/broker/request/topicname"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/errcode"
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
@@ -52,7 +52,7 @@ func TestOffsetFetchReadsAnewUntilTheGroupHasMoved(t *testing.T) {
 	if w.src.requests != before {
 		t.Error("the source is asked about a group that has moved")
 	}
-	if have, want := w.report().Offsets, []api.GroupOffset{{Group: "g", Topic: "t", Offset: 12}}; !reflect.DeepEqual(have, want) {
+	if have, want := w.report().Offsets, []mirrorapi.GroupOffset{{Group: "g", Topic: "t", Offset: 12}}; !reflect.DeepEqual(have, want) {
 		t.Errorf("offsets %+v, want %+v", have, want)
 	}
 }

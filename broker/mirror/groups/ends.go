@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/ledger"
+	"millrace/broker/protocol/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

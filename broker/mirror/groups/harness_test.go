@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/errcode"
-	"millrace/broker/group"
-	"millrace/broker/mirror/api"
+	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/link"
-	"millrace/broker/topicname"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/request/topicname"
 	"millrace/raft"
 	"millrace/raft/simraft"
 
@@ -139,7 +139,7 @@ func (w *world) commitHere(id string, offset int64) {
 	})
 }
 
-func (w *world) report() (r api.Report) {
+func (w *world) report() (r mirrorapi.Report) {
 	w.Report(w.t.Context(), "old", true, &r)
 	return r
 }

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/ledger"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
+	"millrace/internal/testkit/must"
 	"millrace/raft"
-	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

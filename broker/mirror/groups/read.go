@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

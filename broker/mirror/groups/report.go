@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/group"
-	"millrace/broker/mirror/api"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
@@ -18,7 +18,7 @@ const problemsMax = 20
 var errUnstable = errors.New("a transaction at the source is about to change them")
 
 // Report implements link.Companion.
-func (c *Copier) Report(_ context.Context, mirror string, offsets bool, r *api.Report) {
+func (c *Copier) Report(_ context.Context, mirror string, offsets bool, r *mirrorapi.Report) {
 	var st mirrorState
 	waits := map[string]string{}
 	c.mu.Lock()
@@ -34,10 +34,10 @@ func (c *Copier) Report(_ context.Context, mirror string, offsets bool, r *api.R
 	c.mu.Unlock()
 	r.Problems = append(r.Problems, problemsOf(&st, c.scopeOf(mirror).copying)...)
 	for _, id := range first(slices.Sorted(maps.Keys(waits))) {
-		r.Problems = append(r.Problems, api.Problem{Text: fmt.Sprintf("Group %q waits to begin here: %s.", id, waits[id]), Notice: true})
+		r.Problems = append(r.Problems, mirrorapi.Problem{Text: fmt.Sprintf("Group %q waits to begin here: %s.", id, waits[id]), Notice: true})
 	}
 	for _, id := range slices.Sorted(maps.Keys(waits)) {
-		r.Groups = append(r.Groups, api.Group{Name: id, State: "waiting"})
+		r.Groups = append(r.Groups, mirrorapi.Group{Name: id, State: "waiting"})
 	}
 	img := c.o.Image()
 	c.eachMachine(func(m *group.Machine) {
@@ -50,7 +50,7 @@ func (c *Copier) Report(_ context.Context, mirror string, offsets bool, r *api.R
 }
 
 // reportGroup adds a group if it has offsets in the topics of a mirror.
-func reportGroup(img *raft.Image, m *group.Machine, mirror, id string, offsets bool, r *api.Report) {
+func reportGroup(img *raft.Image, m *group.Machine, mirror, id string, offsets bool, r *mirrorapi.Report) {
 	state := ""
 	for _, at := range m.MirroredTopics(id) {
 		if t := img.Topic(at.Topic); t == nil || t.Mirror == nil || t.Mirror.Mirror != mirror {
@@ -63,12 +63,12 @@ func reportGroup(img *raft.Image, m *group.Machine, mirror, id string, offsets b
 		}
 		if at.Moved && offsets {
 			for _, p := range m.Positions(id, at.Topic) {
-				r.Offsets = append(r.Offsets, api.GroupOffset{Group: id, Topic: at.Topic, Partition: p.Partition, Offset: p.Offset})
+				r.Offsets = append(r.Offsets, mirrorapi.GroupOffset{Group: id, Topic: at.Topic, Partition: p.Partition, Offset: p.Offset})
 			}
 		}
 	}
 	if state != "" {
-		r.Groups = append(r.Groups, api.Group{Name: id, State: state})
+		r.Groups = append(r.Groups, mirrorapi.Group{Name: id, State: state})
 	}
 }
 
@@ -76,10 +76,10 @@ func reportGroup(img *raft.Image, m *group.Machine, mirror, id string, offsets b
 const lastingFailures = 3
 
 // problemsOf describes a state. copying is set while there are topics to switch.
-func problemsOf(st *mirrorState, copying bool) []api.Problem {
+func problemsOf(st *mirrorState, copying bool) []mirrorapi.Problem {
 	problems := obstacles(&st.last, problemsMax)
 	for _, id := range slices.Sorted(maps.Keys(st.denied)) {
-		problems = append(problems, api.Problem{
+		problems = append(problems, mirrorapi.Problem{
 			Text: fmt.Sprintf("The offsets of group %q are not copied: the source denies Describe on it. Its consumers here wait until their topics are switched.", id),
 			Next: "Allow that for the mirror's user, also if the group is new.", LeftBehind: true,
 		})
@@ -89,28 +89,28 @@ func problemsOf(st *mirrorState, copying bool) []api.Problem {
 	}
 	passing := !copying || st.failures < lastingFailures
 	if err := st.last.listing; err != nil {
-		problems = append(problems, api.Problem{Text: "The offsets of some groups may be old: " + err.Error() + ".", Notice: passing})
+		problems = append(problems, mirrorapi.Problem{Text: "The offsets of some groups may be old: " + err.Error() + ".", Notice: passing})
 	}
 	if err := firstFailure(st.last.failed); err != nil {
-		problems = append(problems, api.Problem{Text: "At the last attempt " + err.Error() + ".", Notice: passing})
+		problems = append(problems, mirrorapi.Problem{Text: "At the last attempt " + err.Error() + ".", Notice: passing})
 	}
 	for _, text := range first(st.slow) {
-		problems = append(problems, api.Problem{Text: text, Notice: !copying || st.slowFailures < lastingFailures})
+		problems = append(problems, mirrorapi.Problem{Text: text, Notice: !copying || st.slowFailures < lastingFailures})
 	}
 	return problems
 }
 
 // obstacles describes the groups that prevent the switch of a topic, up to a number of each kind.
-func obstacles(found *findings, most int) (problems []api.Problem) {
+func obstacles(found *findings, most int) (problems []mirrorapi.Problem) {
 	for _, at := range found.conflicts[:min(len(found.conflicts), most)] {
-		problems = append(problems, api.Problem{
+		problems = append(problems, mirrorapi.Problem{
 			Topic: at.topic,
 			Text:  fmt.Sprintf("Group %q has moved here, but has committed offsets of %s at the source since.", at.group, at.topic),
 			Next:  "Stop its consumers in the cluster whose offsets should not count, and delete the group there.",
 		})
 	}
 	for _, at := range found.otherType[:min(len(found.otherType), most)] {
-		problems = append(problems, api.Problem{
+		problems = append(problems, mirrorapi.Problem{
 			Topic: at.topic,
 			Text:  fmt.Sprintf("The offsets of group %q are not copied: it is a share group in only one of the two clusters.", at.group),
 			Next:  "Delete the group here.",

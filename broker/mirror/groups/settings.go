@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
 	"millrace/raft"
 

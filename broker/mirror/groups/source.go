@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

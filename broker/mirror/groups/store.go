@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/errcode"
-	"millrace/broker/group"
+	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
-	"millrace/broker/topicname"
-	"millrace/engine/disabledrules"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/request/topicname"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/errcode"
+	"millrace/broker/coordinator/txn"
 	"millrace/broker/mirror/link"
-	"millrace/broker/topicname"
-	"millrace/broker/txn"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/request/topicname"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
@@ -21,7 +21,7 @@ type Entry struct {
 	Topic, Group string
 	// Name takes the place of Names in Text. Its default is Topic.
 	Name string
-	// Text and Next are as in api.Problem.
+	// Text and Next are as in mirrorapi.Problem.
 	Text, Next string
 	// Blocks is set if a planned switch of the topic is refused.
 	Blocks bool
@@ -80,11 +80,11 @@ func (b Book) Replace(ctx context.Context, s Section, owns func(Entry) bool, ent
 const namesMax = 100
 
 // Problems joins the entries that say the same. Those that block come first.
-func Problems(entries []Entry) (problems []api.Problem) {
-	var order []api.Problem
-	joined := map[api.Problem][]Entry{}
+func Problems(entries []Entry) (problems []mirrorapi.Problem) {
+	var order []mirrorapi.Problem
+	joined := map[mirrorapi.Problem][]Entry{}
 	for _, e := range entries {
-		p := api.Problem{Text: e.Text, Next: e.Next, Notice: !e.Blocks, LeftBehind: true}
+		p := mirrorapi.Problem{Text: e.Text, Next: e.Next, Notice: !e.Blocks, LeftBehind: true}
 		if joined[p] == nil {
 			order = append(order, p)
 		}
@@ -100,7 +100,7 @@ func Problems(entries []Entry) (problems []api.Problem) {
 	return problems
 }
 
-func withNames(p api.Problem, entries []Entry) api.Problem {
+func withNames(p mirrorapi.Problem, entries []Entry) mirrorapi.Problem {
 	var names []string
 	p.Topic = entries[0].Topic
 	for _, e := range entries {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/must"
 	"millrace/raft"
 	"millrace/raft/simraft"
-	"millrace/tools/testkit/must"
 )
 
 // newBook returns the Book of a running mirror, and the number of commands that it has proposed.

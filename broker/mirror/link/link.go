@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -55,7 +55,7 @@ type Companion interface {
 	// begins after this one has returned. It must check the source's cluster id against raft.Mirror.SourceClusterID.
 	Run(ctx context.Context, s Session)
 	// Report adds what this node knows about a mirror to r. It must not wait for the source. offsets asks for r.Offsets too.
-	Report(ctx context.Context, mirror string, offsets bool, r *api.Report)
+	Report(ctx context.Context, mirror string, offsets bool, r *mirrorapi.Report)
 	// Check is called on every live node before a planned switch of topics. Its error refuses the switch, and is shown to the
 	// operator.
 	Check(ctx context.Context, s Session, topics []string) error

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/logging"
 	"millrace/broker/mirror/copier"
+	"millrace/internal/logging"
 )
 
 // absent is the refusal of a switch because the source does not have these topics.

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/errcode"
-	"millrace/broker/logging"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/copier"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/mirrorapi"
+	"millrace/internal/logging"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,12 +43,12 @@ type Driver struct {
 const behindMax = 2 * time.Second
 
 // Run switches all the topics of a request, or none.
-func (d *Driver) Run(ctx context.Context, req api.Promote) (out api.Promoted, err error) {
+func (d *Driver) Run(ctx context.Context, req mirrorapi.Promote) (out mirrorapi.Promoted, err error) {
 	topics, switched, err := d.choose(req.Topics)
 	if err != nil || len(topics) == 0 {
-		return outcome(switched, api.Promoted{Already: true}), err
+		return outcome(switched, mirrorapi.Promoted{Already: true}), err
 	}
-	out = outcome(topics, api.Promoted{Forced: req.AcceptLoss})
+	out = outcome(topics, mirrorapi.Promoted{Forced: req.AcceptLoss})
 	leaders, err := d.awaitReady(ctx, topics, req.AcceptLoss)
 	if err == nil && !req.AcceptLoss {
 		err = d.confirm(ctx, topics)
@@ -73,7 +73,7 @@ func (d *Driver) Run(ctx context.Context, req api.Promote) (out api.Promoted, er
 	return out, nil
 }
 
-func outcome(topics []*raft.Topic, out api.Promoted) api.Promoted {
+func outcome(topics []*raft.Topic, out mirrorapi.Promoted) mirrorapi.Promoted {
 	for _, t := range topics {
 		out.Topics, out.Partitions = append(out.Topics, t.Name), out.Partitions+t.Partitions.Len()
 	}
@@ -303,11 +303,11 @@ func (d *Driver) agrees(topics []*raft.Topic, resp *kmsg.MetadataResponse) error
 
 // losses says what a forced switch has left behind, or would. states are from before it. The leaders are asked again, because
 // the copy may have skipped a hole since then.
-func (d *Driver) losses(ctx context.Context, states []copier.Partition, dryRun bool) (losses []api.Loss) {
+func (d *Driver) losses(ctx context.Context, states []copier.Partition, dryRun bool) (losses []mirrorapi.Loss) {
 	img, now := d.Image(), d.Now()
 	final := d.states(ctx)
 	for _, s := range states {
-		l := api.Loss{Topic: s.Topic, Partition: s.Index, From: s.End, To: max(s.End, s.SourceEnd), CaughtUpMillis: now.Add(-s.Behind).UnixMilli(), Aborted: s.OpenTransactions}
+		l := mirrorapi.Loss{Topic: s.Topic, Partition: s.Index, From: s.End, To: max(s.End, s.SourceEnd), CaughtUpMillis: now.Add(-s.Behind).UnixMilli(), Aborted: s.OpenTransactions}
 		if p := img.Partition(s.Topic, s.Index); !dryRun && p != nil && p.Mirror != nil && p.Mirror.Switch != nil {
 			m := p.Mirror
 			l.From, l.To, l.CaughtUpMillis, l.SwitchOffset = m.Switch.End, max(m.Switch.End, m.SourceEnd), m.CaughtUpMillis, m.Switch.Offset

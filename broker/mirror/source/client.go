@@ -17,12 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"millrace/broker/clientconfig"
-	"millrace/broker/mirror/api"
+	"millrace/broker/config/clientconfig"
+	"millrace/broker/protocol/mirrorapi"
 )
 
 const (
-	clientID = api.ClientID
+	clientID = mirrorapi.ClientID
 	// frameBytesMax is the most that franz-go allows. A response has at least one whole batch, however large.
 	frameBytesMax = 1 << 30
 	// retryTimeout is how long Request looks for a coordinator or a leader. Its callers repeat it.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clientconfig"
+	"millrace/broker/config/clientconfig"
 	"millrace/internal/dial"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/mirror/access"
-	"millrace/broker/mirror/api"
 	"millrace/broker/mirror/groups"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/mirrorapi"
 	"millrace/raft"
 )
 
@@ -35,12 +35,12 @@ func (h *Here) setting(name string) string {
 // Result is what a survey has found.
 type Result struct {
 	// Bytes is the size of one replica of the topics; -1 if the source does not tell it.
-	Bytes     int64         `json:"bytes"`
-	FreeBytes int64         `json:"free_bytes"`
-	Groups    int           `json:"groups"`
-	ACLs      int           `json:"acls"`
-	Quotas    int           `json:"quotas"`
-	Problems  []api.Problem `json:"problems,omitempty"`
+	Bytes     int64               `json:"bytes"`
+	FreeBytes int64               `json:"free_bytes"`
+	Groups    int                 `json:"groups"`
+	ACLs      int                 `json:"acls"`
+	Quotas    int                 `json:"quotas"`
+	Problems  []mirrorapi.Problem `json:"problems,omitempty"`
 }
 
 type surveyor struct {
@@ -82,7 +82,7 @@ func (s *surveyor) checkGroups(ctx context.Context) {
 }
 
 func (s *surveyor) report(next, format string, args ...any) {
-	s.Problems = append(s.Problems, api.Problem{Text: fmt.Sprintf(format, args...), Next: next})
+	s.Problems = append(s.Problems, mirrorapi.Problem{Text: fmt.Sprintf(format, args...), Next: next})
 }
 
 // unknown reports what could not be found out.

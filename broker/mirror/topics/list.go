@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
-	"millrace/broker/topicname"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/request/topicname"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"

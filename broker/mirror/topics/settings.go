@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"millrace/broker/config"
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/ledger"
+	"millrace/broker/protocol/errcode"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

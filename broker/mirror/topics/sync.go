@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/broker/logging"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
+	"millrace/internal/logging"
 	"millrace/raft"
 )
 

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/errcode"
 	"millrace/broker/mirror/ledger"
 	"millrace/broker/mirror/link"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/must"
 	"millrace/raft"
 	"millrace/raft/simraft"
-	"millrace/tools/testkit/must"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 	"millrace/raft/controller"
 )

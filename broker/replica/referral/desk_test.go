@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/must"
 	"millrace/raft"
 	"millrace/raft/controller"
-	"millrace/tools/testkit/must"
 )
 
 // The partitions of the topic of a fixture, by the role of broker 1.

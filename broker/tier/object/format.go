@@ -10,7 +10,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/index"
-	"millrace/raft/varint"
+	"millrace/internal/varint"
 )
 
 const (

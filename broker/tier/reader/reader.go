@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/internal/promtext"
 	"millrace/broker/tier/cache"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
+	"millrace/internal/promtext"
 )
 
 // ErrPending means that the call needs a download. Its wake function is called once, on any goroutine, when the call is

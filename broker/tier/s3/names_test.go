@@ -5,7 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"millrace/tools/testkit/testnames"
+	"millrace/internal/testkit/testnames"
 )
 
 func TestStoreIsReachedWithoutANameServer(t *testing.T) {

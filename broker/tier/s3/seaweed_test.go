@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"millrace/broker/tier/store"
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/process"
 )
 
 // startSeaweed runs SeaweedFS on loopback, without telemetry. It checks the signatures of requests.

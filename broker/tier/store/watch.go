@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/internal/promtext"
+	"millrace/internal/promtext"
 )
 
 // Watched is a Store that ends the calls that make no progress, and keeps metrics and the last error.

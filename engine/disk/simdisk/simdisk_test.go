@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const create = os.O_RDWR | os.O_CREATE

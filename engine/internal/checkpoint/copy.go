@@ -11,9 +11,9 @@ import (
 
 	"github.com/klauspost/crc32"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/internal/disabledrules"
 )
 
 // The checkpoint alone has the tail of each active segment, the producers and the aborted transactions, so it is stored twice.

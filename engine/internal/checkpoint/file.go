@@ -10,7 +10,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // File is a shard's checkpoint: base frames with the entries of all logs, and frames with newer entries of

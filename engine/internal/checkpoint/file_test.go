@@ -8,8 +8,8 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
-	"millrace/engine/window"
-	"millrace/tools/testkit/must"
+	"millrace/engine/internal/window"
+	"millrace/internal/testkit/must"
 )
 
 // rig is a checkpoint on a simulated disk. The test plays its shard.

@@ -4,10 +4,10 @@ import (
 	"io"
 	"os"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/renew"
+	"millrace/internal/disabledrules"
 )
 
 // longAgo is a time, in unix milliseconds, before that of any entry.

@@ -7,7 +7,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // Options are what a File needs of its shard and its data directory. All fields must be set.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const testSlab = 4096

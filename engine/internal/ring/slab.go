@@ -3,8 +3,8 @@ package ring
 import (
 	"sync/atomic"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
+	"millrace/internal/disabledrules"
 )
 
 // Slab is one piece of a shard's ring. Commits are built in it and written from it. They stay there for readers of the

@@ -9,7 +9,7 @@ import (
 	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/engine/internal/gate"
-	"millrace/engine/window"
+	"millrace/engine/internal/window"
 )
 
 // Options are what a Folder needs of its shard. All fields must be set.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/engine/disabledrules"
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/internal/disabledrules"
 )
 
 // FilesReady is how many free files a WAL should have: one for appends, and one that only other records may use.

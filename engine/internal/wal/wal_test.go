@@ -10,8 +10,8 @@ import (
 	"millrace/engine/disk/simdisk"
 	"millrace/engine/format"
 	"millrace/engine/internal/gate"
-	"millrace/engine/window"
-	"millrace/tools/testkit/must"
+	"millrace/engine/internal/window"
+	"millrace/internal/testkit/must"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/testseed"
 	"millrace/raft"
-	"millrace/tools/testkit/testseed"
 )
 
 var allFigures = []figure{stored, incoming, outgoing, replicas, leaders}

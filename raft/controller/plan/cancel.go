@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -5,7 +5,7 @@ package plan
 import (
 	"testing"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 func TestModelNoticesEveryDisabledRule(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

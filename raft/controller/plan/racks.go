@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

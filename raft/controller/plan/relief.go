@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 

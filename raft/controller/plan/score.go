@@ -3,7 +3,7 @@ package plan
 import (
 	"math"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // figure is one measure of load.

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/audit"
-	"millrace/broker/auth"
+	"millrace/broker/request/audit"
+	"millrace/broker/security/auth"
 	"millrace/raft"
 )
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/audit"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/request/audit"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 )
 
 // auditedServer returns a server with a trail in dir, and a function that closes the trail and returns its lines.

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 )
 
 // Cluster is the part of a broker that manages the cluster. Every call asks a quorum or proposes a command, and its

@@ -13,9 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/balance"
-	"millrace/broker/membership"
-	"millrace/broker/overview"
+	"millrace/broker/cluster/balance"
+	"millrace/broker/cluster/membership"
+	"millrace/broker/monitor/overview"
 	"millrace/raft/controller/plan"
 )
 

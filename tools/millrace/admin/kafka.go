@@ -12,11 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/mirror/api"
+	"millrace/broker/protocol/mirrorapi"
 )
 
 // kafkaTimeout bounds one request. Those of the mirror commands take longest.
-const kafkaTimeout = api.Timeout + 5*time.Second
+const kafkaTimeout = mirrorapi.Timeout + 5*time.Second
 
 // kafka executes one request of Kafka's protocol with all rights. The query has its key and version. The bodies are
 // those of the protocol, without length and header.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"millrace/broker/balance"
+	"millrace/broker/cluster/balance"
 	"millrace/raft/controller/plan"
 )
 

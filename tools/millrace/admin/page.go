@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/membership"
-	"millrace/broker/overview"
+	"millrace/broker/cluster/membership"
+	"millrace/broker/monitor/overview"
 	"millrace/tools/millrace/internal/records"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"slices"
 
-	"millrace/broker/clients"
+	"millrace/broker/monitor/clients"
 )
 
 var clientTable = table[clients.Row, clients.Row]{

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/group"
-	"millrace/broker/lag"
-	"millrace/broker/overview"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/monitor/lag"
+	"millrace/broker/monitor/overview"
 )
 
 // rowTopics is how many of its topics the row of a group names.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/url"
 
-	"millrace/broker/producers"
+	"millrace/broker/monitor/producers"
 )
 
 var producerTable = table[producers.Producer, producers.Producer]{

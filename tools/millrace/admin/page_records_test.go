@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
-	"millrace/broker/errcode"
+	"millrace/broker/protocol/errcode"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/internal/records"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 )
 
 // recordsURL selects the record of ProduceN, whose value in base64 is recordText.

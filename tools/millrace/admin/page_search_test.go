@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/config"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/internal/records"
 	"millrace/tools/millrace/internal/schemas"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
 )
 
 func TestRecordFilter(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"net/url"
 	"time"
 
-	"millrace/broker/health"
-	"millrace/broker/membership"
-	"millrace/broker/overview"
+	"millrace/broker/cluster/membership"
+	"millrace/broker/monitor/health"
+	"millrace/broker/monitor/overview"
 	"millrace/raft/controller/plan"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"millrace/broker/group"
-	"millrace/broker/lag"
-	"millrace/broker/overview"
+	"millrace/broker/coordinator/group"
+	"millrace/broker/monitor/lag"
+	"millrace/broker/monitor/overview"
 )
 
 func TestTableSearchesSortsAndTurnsPages(t *testing.T) {

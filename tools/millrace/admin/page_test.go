@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 )
 
 // A browser gets the page, scripts get the list of routes as ever.

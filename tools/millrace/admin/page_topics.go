@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"millrace/broker/config"
-	"millrace/broker/overview"
+	"millrace/broker/monitor/overview"
 	"millrace/raft"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/audit"
-	"millrace/broker/overview"
+	"millrace/broker/monitor/overview"
+	"millrace/broker/request/audit"
 )
 
 // Node is the part of a broker that the server uses.

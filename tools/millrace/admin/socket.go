@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/audit"
+	"millrace/broker/request/audit"
 	"millrace/engine/format"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"millrace/broker/tier"
 	"millrace/broker/tier/store"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 )
 
 // The oldest object is found only through the manifest of the newest one, so its repair needs a second pass.

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"millrace/broker/textfile"
+	"millrace/internal/textfile"
 )
 
 // Limits of a file with tokens.

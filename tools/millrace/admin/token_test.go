@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 const oldToken, newToken = "0123456789abcdef", "c2Vjb25kIHRva2VuIG9mIHR3bw=="

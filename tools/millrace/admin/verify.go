@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 )
 
 // Verifier is the part of a broker that checks the stored records of a cluster, or of a standalone broker.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestNamesThatJavaRefusesAreOnlyRenewed(t *testing.T) {

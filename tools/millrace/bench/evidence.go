@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/producers"
+	"millrace/broker/monitor/producers"
 	"millrace/tools/millrace/internal/permitted"
 )
 

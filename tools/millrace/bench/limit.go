@@ -6,9 +6,9 @@ import (
 	"io"
 	"slices"
 
-	"millrace/broker/pace"
-	"millrace/broker/printable"
-	"millrace/broker/producers"
+	"millrace/broker/cluster/pace"
+	"millrace/broker/monitor/producers"
+	"millrace/internal/printable"
 )
 
 // Cause is what has limited a run.

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/producers"
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/testcluster"
+	"millrace/broker/monitor/producers"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
 )
 
 // flushBound is a closed loop whose records wait 5 ms for small flushes.

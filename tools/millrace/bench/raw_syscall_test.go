@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestEpollSleepsWithAndWithoutPwait2(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/certs"
+	"millrace/broker/security/certs"
 )
 
 func TestRawLoadsAndReadsOverTLS(t *testing.T) {

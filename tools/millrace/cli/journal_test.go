@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestJournalGetsThePriorityOfEachLine(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"io"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 )
 
 func WriteJSON(w io.Writer, v any) error {

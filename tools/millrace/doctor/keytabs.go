@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"millrace/broker/auth/kerberos"
+	"millrace/broker/security/auth/kerberos"
 )
 
 // Keytab is what was read from the keytab of a listener with GSSAPI.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/service"
-	"millrace/tools/testkit/must"
 )
 
 func TestAKeyThatOnlyRootCanReadIsNamed(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/engine/disk"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // backlogFile records the most bytes that one flush had to write.

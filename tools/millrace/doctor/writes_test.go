@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"millrace/engine/disk"
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/service"
-	"millrace/tools/testkit/must"
 )
 
 // refusesParts is a file on a kernel that takes no write with several parts.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func spareIn(t *testing.T, files map[string]string) *Spare {

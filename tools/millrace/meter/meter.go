@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 	"millrace/tools/millrace/units"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
-	"millrace/broker/membership"
 	"millrace/raft"
 	"millrace/raft/transport"
 	"millrace/tools/millrace/cli"

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"millrace/broker/membership"
+	"millrace/broker/cluster/membership"
 	"millrace/tools/millrace/cli"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 func TestASecuredNodeNeedsAProtectedClusterPort(t *testing.T) {

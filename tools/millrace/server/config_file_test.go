@@ -9,8 +9,8 @@ import (
 
 	"millrace/broker/config"
 	"millrace/engine"
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 // beginDataDir makes a data directory as a broker leaves it.

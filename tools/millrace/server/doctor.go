@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/auth"
-	"millrace/broker/auth/kerberos"
+	"millrace/broker/security/auth"
+	"millrace/broker/security/auth/kerberos"
 	"millrace/engine/disk"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/doctor"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestNoNewStartWhereABrokerHasServed(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 func TestContainerUsesLogDirsUnlessRecordsWouldBeLost(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 // planWithLine returns the plan of a broker whose file has one line.

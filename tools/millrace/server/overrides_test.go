@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"millrace/engine"
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 func TestOverriddenSettingsAreNamed(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/admin"
-	"millrace/tools/testkit/must"
 )
 
 func TestOnlyAnOpenBrokerWithTheFlagServesRecords(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/broker/config"
+	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/authority"
 	"millrace/tools/millrace/cli"
-	"millrace/tools/testkit/must"
 )
 
 func certificates(t *testing.T, names ...string) string {

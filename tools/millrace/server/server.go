@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/broker/audit"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
-	"millrace/broker/membership"
+	"millrace/broker/request/audit"
 	"millrace/broker/tier"
 	"millrace/engine/dirs"
 	"millrace/tools/millrace/admin"

@@ -18,9 +18,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"millrace/broker/api/listener"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
-	"millrace/broker/listener"
-	"millrace/broker/membership"
 	"millrace/broker/tier/store"
 	"millrace/engine/offline"
 	"millrace/tools/millrace/cli"

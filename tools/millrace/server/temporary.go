@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/audit"
 	"millrace/broker/config"
+	"millrace/broker/request/audit"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/server/internal/scratch"
 )

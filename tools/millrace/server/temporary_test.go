@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestATemporaryBrokerDoesNotAdvertiseAnotherBroker(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // unpack returns the files of an archive, all of which only root and a group may read.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 )
 
 const (

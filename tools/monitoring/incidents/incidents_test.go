@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/powercut"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/powercut"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

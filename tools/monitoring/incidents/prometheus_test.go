@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"millrace/tools/testkit/eventually"
-	"millrace/tools/testkit/must"
-	"millrace/tools/testkit/process"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/process"
 )
 
 // alertPatience is how long a test waits for an alert.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // Service discovery drops a pod without an address, so its series end, and up never becomes 0.

@@ -3,7 +3,7 @@ package progress
 import (
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // commitPatience is how long the high watermark of a leader without a lease may stand still before acks=all is refused.

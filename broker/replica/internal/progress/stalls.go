@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/engine/disabledrules"
+	"millrace/internal/disabledrules"
 )
 
 // stallMin is the shortest stall that makes a broker ask to be fenced. The controller has fenced dead followers by then.

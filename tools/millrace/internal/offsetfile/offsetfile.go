@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/textfile"
-	"millrace/broker/topicname"
+	"millrace/broker/request/topicname"
+	"millrace/internal/textfile"
 )
 
 // None stands for the offset "-": the group had none.

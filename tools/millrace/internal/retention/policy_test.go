@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // The tests with a broker are those of the command.

@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"millrace/broker/printable"
+	"millrace/internal/printable"
 )
 
 // Part tells keys from values.

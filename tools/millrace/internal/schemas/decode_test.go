@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // recorded has the values that tools/compat/python/schema_records.py has written with confluent-kafka 2.16, and the responses of Karapace 6.2.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func withHeaders(r Record, pairs ...string) Record {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"millrace/broker/config"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // mock is a registry with a schema for each path. It counts the requests.

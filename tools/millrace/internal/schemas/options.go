@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"millrace/broker/certs"
 	"millrace/broker/config"
+	"millrace/broker/security/certs"
 	"millrace/internal/dial"
 	"millrace/tools/millrace/cli"
 )

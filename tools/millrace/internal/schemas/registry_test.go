@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 // stopClock makes the time of a registry stand still, and returns a function that lets it pass.

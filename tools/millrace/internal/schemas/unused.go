@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/certs"
+	"millrace/broker/security/certs"
 )
 
 // otherNames maps the names that other clients have for a setting, without settingPrefix, to ours.

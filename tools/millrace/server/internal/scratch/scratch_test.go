@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"millrace/tools/testkit/must"
+	"millrace/internal/testkit/must"
 )
 
 func TestOnlyAbandonedDirectoriesAreRemoved(t *testing.T) {

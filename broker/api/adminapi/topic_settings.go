@@ -1,0 +1,29 @@
+package adminapi
+
+import (
+	"millrace/broker/config"
+	"millrace/broker/protocol/errcode"
+	"millrace/broker/request"
+	"millrace/broker/request/topicname"
+	"millrace/raft"
+)
+
+// alterTopic applies ops to the overrides in base, and checks that the topic may change from its stored overrides to the
+// result. base has only those that stay if the request replaces all settings.
+func (h *Handlers) alterTopic(img *raft.Image, topic string, stored, base map[string]string, ops []config.Alteration) (config.Change, error) {
+	c, err := h.conf.AlterTopic(base, ops)
+	if err != nil {
+		return c, err
+	}
+	after := h.conf.Topic(c.Values).Tier
+	switch {
+	case after.Enabled && topicname.IsInternal(topic):
+		return c, request.Errorf(errcode.InvalidConfig, "The internal topic %s cannot be configured with remote log storage.", topic)
+	case after.Enabled && img.Level < raft.TierLevel:
+		return c, request.Errorf(errcode.InvalidConfig, "Tiered storage needs metadata level %d, the cluster has level %d; when all nodes run this version, run: millrace cluster finalize", raft.TierLevel, img.Level)
+	}
+	if !after.Enabled && img.Level >= raft.TierLevel {
+		c.ExpectTier(stored)
+	}
+	return c, config.CheckTierChange(h.conf.Topic(stored).Tier, after)
+}

@@ -1,0 +1,44 @@
+package membership
+
+import (
+	"testing"
+
+	"millrace/internal/testkit/testcalls"
+	"millrace/raft"
+	"millrace/raft/calls"
+	"millrace/raft/controller"
+)
+
+func TestCallsOfReleases(t *testing.T) {
+	testcalls.Method(t, healthMethod)
+	testcalls.Method(t, openMethod)
+	testcalls.Method(t, protocolsMethod)
+	testcalls.Method(t, logSizesMethod)
+	testcalls.Method(t, compareMethod)
+	testcalls.Method(t, handOverMethod)
+	testcalls.Method(t, paceMethod)
+	testcalls.Method(t, stepBackMethod)
+
+	places := []LogPlace{{Topic: raft.UUID{1, 15: 2}, Partition: 300}, {Topic: raft.UUID{3, 15: 4}, Partition: 5}}
+	for _, method := range []uint16{logEndsMethod.Number, logSizesMethod.Number} {
+		testcalls.Binary(t, method, "request", places, func(p []LogPlace) []byte { return appendLogPlaces(nil, p) }, decodeLogPlaces)
+	}
+
+	type ends = map[LogPlace]controller.LogEnd // the first log is missing
+	testcalls.Binary(t, logEndsMethod.Number, "response", ends{places[1]: {Epoch: 700, End: 1 << 40}},
+		func(e ends) []byte {
+			return appendLogEnd(appendLogEnd(nil, -1, -1), e[places[1]].Epoch, e[places[1]].End)
+		},
+		func(body []byte) (ends, error) { return decodeLogEnds(body, places) })
+}
+
+func TestExportedNumbersAreThoseOfTheTable(t *testing.T) {
+	for number, call := range map[uint16]calls.Entry{
+		MethodLogEnds: calls.LogEnds, MethodOpen: calls.OpenAddresses, MethodProtocols: calls.Protocols, MethodHealth: calls.Health,
+		MethodLogSizes: calls.LogSizes, controller.MethodHeartbeat: calls.Heartbeat,
+	} {
+		if number != call.Number {
+			t.Errorf("%s is exported as %d, and the table has %d", call.Name, number, call.Number)
+		}
+	}
+}

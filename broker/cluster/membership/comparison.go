@@ -1,0 +1,259 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/cluster/compare"
+	"millrace/engine"
+	"millrace/internal/logging"
+	"millrace/raft"
+	"millrace/raft/controller"
+	"millrace/raft/transport"
+)
+
+// Times of the comparison of elected replicas.
+const (
+	// compareGrace is how long a round waits for further brokers once it is ready.
+	compareGrace = 100 * time.Millisecond
+	// compareAgain is the time between two rounds while a replica waits, unless the rounds themselves take longer.
+	compareAgain = 50 * time.Millisecond
+)
+
+// comparison is the state of this broker's part in package compare.
+type comparison struct {
+	responder compare.Responder
+	began     time.Time // with a monotonic reading; the data directory was locked by then
+	unclean   bool      // the previous process has not stopped cleanly
+	waiting   atomic.Pointer[ComparisonWait]
+	// rounds gets a value after each round, if it has room.
+	rounds chan struct{}
+	lines  logging.Limiter
+}
+
+// serveComparisons responds to the elected replicas of other brokers from now on.
+func (c *clustered) serveComparisons() {
+	c.comparison.began, c.comparison.rounds = time.Now(), make(chan struct{}, 1)
+	r := &c.comparison.responder
+	r.NodeID = c.o.NodeID
+	r.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage, bool) {
+		return compare.Find(c.dirs, c.partitions(), topic, partition)
+	}
+	compareMethod.Serve(c.meta, func(_ context.Context, _ transport.Identity, questions []compare.Question) (compare.Response, error) {
+		if len(questions) > compare.QuestionsMax {
+			return compare.Response{}, errLogEnds
+		}
+		return r.Respond(questions, time.Since(c.comparison.began)), nil
+	})
+}
+
+// noteEligibility records where this broker is eligible. It must be called before the registration.
+func (c *clustered) noteEligibility(ctx context.Context, cmd *raft.RegisterBrokerV2) error {
+	return c.untilAnswered(ctx, func() error {
+		at := time.Since(c.comparison.began)
+		img, err := c.meta.Latest(ctx)
+		if err == nil {
+			c.comparison.responder.Registering(img, at, cmd)
+		}
+		return err
+	})
+}
+
+// compareElected compares the replicas that are elected with a log from the disk, until ctx ends.
+func (c *clustered) compareElected(ctx context.Context) {
+	o := compare.Options{NodeID: c.o.NodeID, Partitions: c.o.Partitions()}
+	if c.comparison.unclean {
+		o.Patience = cmp.Or(c.o.Cluster.ComparePatience, compare.Patience)
+	}
+	comparer := compare.New(o)
+	for {
+		var again <-chan time.Time
+		began := time.Now()
+		round := comparer.Begin(began.Sub(c.comparison.began))
+		if round == nil {
+			c.comparison.waiting.Store(nil)
+		} else {
+			c.askReplicas(ctx, round)
+			if ctx.Err() != nil {
+				return
+			}
+			out, err := comparer.Finish(round, time.Since(c.comparison.began))
+			if err != nil {
+				c.o.Fail(fmt.Errorf("metadata could not be applied: %w", err))
+				return
+			}
+			c.reportComparison(out)
+			c.handOverLeads(ctx, out.Commands)
+			again = time.After(max(compareAgain, time.Since(began)))
+		}
+		select {
+		case c.comparison.rounds <- struct{}{}:
+		default:
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.o.Partitions().UncomparedPoke():
+		case <-again:
+		}
+	}
+}
+
+// awaitFirstComparison returns when the replicas that were elected at the unfencing have been through a round, so that the first
+// clients do not meet leaders without a role.
+func (c *clustered) awaitFirstComparison(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, compareMethod.Timeout)
+	defer cancel()
+	for c.comparison.waiting.Load() == nil {
+		if _, elected := c.o.Partitions().Uncompared(); len(elected) == 0 {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.comparison.rounds:
+		}
+	}
+}
+
+// askReplicas sends the questions of a round concurrently, and adds the responses to it.
+func (c *clustered) askReplicas(ctx context.Context, round *compare.Round) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		broker int32
+		resp   compare.Response
+	}
+	results := make(chan result, len(round.Questions))
+	for id, questions := range round.Questions {
+		go func() {
+			resp, err := c.askReplicasOf(ctx, id, questions)
+			if err != nil {
+				resp = compare.Response{}
+			}
+			results <- result{id, resp}
+		}()
+	}
+	var grace *time.Timer
+	for range round.Questions {
+		if grace == nil && round.Ready() {
+			grace = time.AfterFunc(compareGrace, cancel)
+			defer grace.Stop()
+		}
+		r := <-results
+		round.Add(r.broker, r.resp)
+	}
+}
+
+// askReplicasOf returns one broker's response to any number of questions.
+func (c *clustered) askReplicasOf(ctx context.Context, broker int32, questions []compare.Question) (all compare.Response, err error) {
+	for part := range slices.Chunk(questions, compare.QuestionsMax) {
+		resp, err := askAnyRelease(
+			func() (compare.Response, error) { return compareMethod.Call(ctx, c.meta, broker, part) },
+			func() (compare.Response, error) { return c.askEarlierRelease(ctx, broker, part) },
+		)
+		if err != nil {
+			return all, err
+		}
+		if len(all.Logs) > 0 && resp.BrokerEpoch != all.BrokerEpoch {
+			return all, fmt.Errorf("broker %d has registered meanwhile", broker)
+		}
+		all = compare.Response{Logs: append(all.Logs, resp.Logs...), BrokerEpoch: resp.BrokerEpoch, Age: max(all.Age, resp.Age)}
+	}
+	return all, nil
+}
+
+// askAnyRelease returns the response of current, or that of earlier if the broker has only that method. A starting broker may
+// gain both between the two calls, so it is asked again: the earlier response lacks its log start and its broker epoch.
+func askAnyRelease(current, earlier func() (compare.Response, error)) (compare.Response, error) {
+	if resp, err := current(); !errors.Is(err, transport.ErrNoMethod) {
+		return resp, err
+	}
+	fallback, err := earlier()
+	if err != nil {
+		return fallback, err
+	}
+	if resp, err := current(); !errors.Is(err, transport.ErrNoMethod) {
+		return resp, err
+	}
+	return fallback, nil
+}
+
+// askEarlierRelease asks a broker that has only logEndsMethod.
+func (c *clustered) askEarlierRelease(ctx context.Context, broker int32, questions []compare.Question) (compare.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, compareMethod.Timeout)
+	defer cancel()
+	places, ends := make([]LogPlace, len(questions)), map[LogPlace]controller.LogEnd{}
+	for i, q := range questions {
+		places[i] = LogPlace{q.Topic, q.Partition}
+	}
+	if err := c.addLogEnds(ctx, broker, places, ends); err != nil {
+		return compare.Response{}, err
+	}
+	return compare.OfEarlierRelease(questions, func(q compare.Question) (int32, int64, bool) {
+		e, intact := ends[LogPlace{q.Topic, q.Partition}]
+		return e.Epoch, e.End, intact
+	}), nil
+}
+
+// handOverLeads proposes the commands of a round. The next round repeats what has failed.
+func (c *clustered) handOverLeads(ctx context.Context, commands []raft.Command) {
+	for _, cmd := range commands {
+		limit, cancel := context.WithTimeout(ctx, isrTimeout)
+		_, err := c.meta.Propose(limit, cmd)
+		if err == nil {
+			err = c.o.AwaitApplied(limit, c.meta.Image().Index)
+		}
+		if cancel(); err != nil && ctx.Err() == nil {
+			c.log.Info("election of replicas with longer logs not confirmed by the metadata, will retry", "error", err)
+		}
+	}
+}
+
+// reportComparison logs the outcome of a round, and keeps the waiting replicas for the status.
+func (c *clustered) reportComparison(out compare.Outcome) {
+	var yielding, unwitnessed logging.Names
+	for _, y := range out.Yielding {
+		yielding.Add(func() string {
+			return fmt.Sprintf("%s-%d (ends at %d here, at %d on broker %d)", y.Partition.Topic, y.Partition.Index, y.OwnEnd, y.End, y.To)
+		})
+	}
+	for _, p := range out.Unwitnessed {
+		unwitnessed.Add(func() string { return fmt.Sprint(p.Topic, "-", p.Index) })
+	}
+	if yielding.Len() > 0 {
+		c.log.Info("other replicas have records that this broker lacks, and get the lead", "partitions", yielding.String())
+	}
+	if unwitnessed.Len() > 0 {
+		c.log.Warn("no other replica that could have all records has returned in time: this broker leads with its own records, and any that its disk has lost in the crash are given up",
+			"partitions", unwitnessed.String())
+	}
+	c.comparison.waiting.Store(comparisonWaitOf(out.Waiting))
+	if w := c.comparison.waiting.Load(); w != nil && time.Since(c.comparison.began) > time.Second && c.comparison.lines.Allow(c.o.Now()) {
+		var waiting logging.Names
+		for _, e := range out.Waiting {
+			waiting.Add(func() string { return fmt.Sprintf("%s-%d %v", e.Partition.Topic, e.Partition.Index, e.For) })
+		}
+		c.log.Info("elected replicas wait for the brokers in brackets, whose disks may have more of their records", "partitions", waiting.String(), "count", w.Count)
+	}
+}
+
+// comparisonWaitOf returns nil for an empty list.
+func comparisonWaitOf(list []compare.Waiting) *ComparisonWait {
+	if len(list) == 0 {
+		return nil
+	}
+	w := &ComparisonWait{Count: len(list)}
+	for _, e := range list {
+		if len(w.First) < leaderlessMax {
+			w.First = append(w.First, LeaderlessPartition{e.Partition.Topic, e.Partition.Index, e.For})
+		}
+		w.Left, w.Endless = max(w.Left, Milliseconds(e.Left.Milliseconds())), w.Endless || e.Left < 0
+	}
+	return w
+}

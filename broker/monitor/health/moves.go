@@ -1,0 +1,96 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"millrace/broker/cluster/membership"
+	"millrace/raft"
+	"millrace/raft/controller/plan"
+)
+
+// nextStep says what to do about a node that is not live, as the end of a sentence. It is empty if the controller has not
+// reported, and the node does not run.
+func nextStep(s *membership.ClusterStatus, n *membership.NodeStatus) string {
+	switch {
+	case n.DiskHangs():
+		return ", because its disk hangs"
+	case n.State == membership.NodeStopping || !n.MaintenanceUntil.IsZero():
+		return ""
+	case n.Reachable:
+		return ", although it runs: it is starting, or its log says what it waits for"
+	case s.Balance == nil:
+		return ""
+	case n.VoteMoved && n.Replicas == 0:
+		return ", and is repaired: it holds no replica and no vote. Start it as usual, or remove it with " + removal(s, n)
+	case !n.Draining && expectedBack(s, n):
+		return ": start it"
+	case n.Replicas == 0:
+		return ", and holds no replica: start it, or remove it with " + removal(s, n)
+	case n.Draining:
+		return ", and is being drained: when it holds no replica, run " + removal(s, n)
+	case beingRepaired(s, n.ID):
+		return ", and its replicas are being rebuilt on other nodes: start it if you can"
+	case lacksNodes(s, n.ID):
+		return ": start it. If it is lost, replace it: " + replacement(n)
+	}
+	return fmt.Sprintf(": start it. If it is lost, run millrace cluster drain %d, then %s", n.ID, removal(s, n))
+}
+
+// restartMax is how long a silent node counts as restarting if the controller has no repair to time: the default of
+// millrace.balance.repair.ms.
+const restartMax = 30 * time.Minute
+
+// expectedBack reports whether a node has been down for less than the time after which its replicas are rebuilt.
+func expectedBack(s *membership.ClusterStatus, n *membership.NodeStatus) bool {
+	has := func(kinds ...plan.Kind) bool {
+		return slices.ContainsFunc(s.Balance.Obstacles, func(o plan.Obstacle) bool {
+			return o.Node == n.ID && o.Reason == raft.MoveRepair && slices.Contains(kinds, o.Kind)
+		})
+	}
+	if has(plan.Held, plan.Impossible) || beingRepaired(s, n.ID) {
+		return false
+	}
+	return has(plan.Waiting) || n.Heard > 0 && n.Heard.Duration() < restartMax
+}
+
+// replacement returns the steps that replace a lost node by an empty one with the same id.
+func replacement(n *membership.NodeStatus) string {
+	vote := ""
+	if n.Voter {
+		vote = fmt.Sprintf("millrace cluster add %d and ", n.ID)
+	}
+	return fmt.Sprintf("millrace cluster remove %[1]d --force, start an empty node %[1]d with --join, then %[2]smillrace cluster drain %[1]d --undo", n.ID, vote)
+}
+
+// lacksNodes reports whether some replicas of a node have no other node to go to.
+func lacksNodes(s *membership.ClusterStatus, node int32) bool {
+	for _, o := range s.Balance.Obstacles {
+		if o.Node == node && o.Reason == raft.MoveRepair && o.NeedsNode {
+			return true
+		}
+	}
+	return false
+}
+
+// obstacles reports pauses, maintenance, and what should move and does not. They do not make the cluster less available.
+func obstacles(r *report) {
+	for _, n := range r.Nodes {
+		if !n.MaintenanceUntil.IsZero() {
+			r.add("node %d is in maintenance until %s; millrace cluster maintenance %d --undo ends that", n.ID, n.MaintenanceUntil.UTC().Format(time.RFC3339), n.ID)
+		}
+	}
+	if r.Balance == nil {
+		return
+	}
+	if until := r.Balance.PausedUntil; !until.IsZero() {
+		r.add("moves are paused until %s; millrace cluster pause --undo ends that", until.UTC().Format(time.RFC3339))
+	}
+	for _, o := range r.Balance.Obstacles {
+		if n, _ := r.Node(o.Node); o.NeedsNode && o.Reason == raft.MoveRepair && (o.Kind == plan.Waiting || n.Reachable && n.DiskHangs()) {
+			continue // the replicas are expected back, and a controller of 0.5.0 would advise a lower replication factor
+		}
+		r.add("%s", o)
+	}
+}

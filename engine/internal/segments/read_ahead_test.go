@@ -1,0 +1,132 @@
+package segments
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"millrace/engine/disk"
+	"millrace/internal/testkit/must"
+)
+
+// pagesAt returns the keys of the pages from one number up to another.
+func pagesAt(from, to int64) (keys []blockKey) {
+	for ; from < to; from++ {
+		keys = append(keys, blockKey{pos: from * disk.HugePage})
+	}
+	return keys
+}
+
+// slowPages returns a queue whose pages take 10 ms, half of them at the gate, and a channel with those that were begun.
+func slowPages(limit int) (*pageQueue, chan blockKey) {
+	begun := make(chan blockKey, 1000)
+	return newPageQueue(func(key blockKey, held *time.Duration) {
+		begun <- key
+		time.Sleep(10 * time.Millisecond)
+		*held += 5 * time.Millisecond
+	}, time.Now, limit), begun
+}
+
+func TestPagesAreLoadedSideBySideAndOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, begun := slowPages(0)
+		keys, began := pagesAt(0, 2*pagesInFlight+1), time.Now()
+		q.expect(keys...)
+		q.expect(keys...)
+		if held := q.claim(keys[pagesInFlight]); held != 0 || time.Since(began) != 0 {
+			t.Errorf("the claim of a queued page has waited for %v", time.Since(began))
+		}
+		if held := q.claim(keys[0]); held != 5*time.Millisecond || time.Since(began) != 10*time.Millisecond {
+			t.Errorf("the claim of a loading page has waited for %v, and for %v at the gate", time.Since(began), held)
+		}
+		q.loaders.Wait()
+		if len(begun) != 2*pagesInFlight || time.Since(began) != 20*time.Millisecond || len(q.pages) > 0 {
+			t.Errorf("%d pages took %v, and %d are left", len(begun), time.Since(began), len(q.pages))
+		}
+	})
+}
+
+func TestUnclaimedPagesHoldUpFurtherOnesForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, begun := slowPages(6)
+		want := func(n int, when string) {
+			if q.loaders.Wait(); len(begun) != n {
+				t.Errorf("%s, %d pages are loaded, want %d", when, len(begun), n)
+			}
+		}
+		keys := pagesAt(0, 100)
+		q.expect(keys...)
+		want(6, "without a claim")
+		q.claim(keys[0])
+		want(7, "after one claim")
+		time.Sleep(2 * unclaimedKept)
+		q.expect()
+		want(13, "after the consumer has left")
+		q.close()
+		q.claim(keys[12])
+		want(13, "after close")
+	})
+}
+
+// residentPages returns which of the first n huge pages of a file are in the page cache, once the read-ahead has ended.
+func (r *rig) residentPages(path string, n int64) (pages []int64) {
+	r.store.segmentPages.loaders.Wait()
+	f := must.Get(disk.OS().OpenFile(path, 0, 0))
+	defer func() { must.OK(r.t, f.Close()) }()
+	for page := range n {
+		if !disk.Evicted(f, page*disk.HugePage, min((page+1)*disk.HugePage, must.Get(f.Size()))) {
+			pages = append(pages, page)
+		}
+	}
+	return pages
+}
+
+// consume reads a MiB of the first list as a consumer does, and returns the next offset.
+func (r *rig) consume(offset int64) int64 {
+	spans, info, err := r.lists[0].Read(&Request{Offset: offset, UpTo: math.MaxInt64, MaxBytes: 1 << 20, MayBlock: true, Verified: true}, math.MaxInt64, nil)
+	must.OK(r.t, err)
+	r.wantBatches(spans, 0, offset, int(info.NextOffset-offset))
+	return info.NextOffset
+}
+
+func TestTheReadAheadGrowsWhileOneSegmentIsRead(t *testing.T) {
+	r := newRig(t, 1, nil)
+	for range 300 {
+		r.append(0, Batch{Bytes: r.next(0, 64<<10)})
+	}
+	path := r.lists[0].Active().Path()
+	f := must.Get(disk.OS().OpenFile(path, 0, 0))
+	must.OK(t, f.Fdatasync())
+	must.OK(t, f.AdviseDontNeed(0, 0))
+	must.OK(t, f.Close())
+	if len(r.residentPages(path, 9)) > 0 {
+		t.Skip("the temporary folder is not on a block device")
+	}
+	offset := r.consume(0)
+	if got := r.residentPages(path, 2); len(got) != 2 {
+		t.Errorf("after the first read the pages %v are resident", got)
+	}
+	for range pagesInFlight {
+		offset = r.consume(offset)
+	}
+	if got := r.residentPages(path, 7); len(got) != 7 {
+		t.Errorf("after 5 MiB the pages %v are resident", got)
+	}
+}
+
+func TestADenseReadLoadsAFileAheadUpToItsLastByte(t *testing.T) {
+	now := time.Now()
+	r := newRig(t, 1, func(o *Options) { o.Now = func() time.Time { return now } })
+	r.keep(100, 64<<10)
+	r.keep(100, 64<<10)
+	r.consume(0)
+	r.store.keptPages.loaders.Wait()
+	for file, want := range map[uint64][]int64{1: {0, 1, 2, 3}, 2: {0}} {
+		got := slices.DeleteFunc([]int64{0, 1, 2, 3}, func(page int64) bool { return !r.kept.isResident(file, page*disk.HugePage) })
+		if !slices.Equal(got, want) {
+			t.Errorf("the pages %v of file %d are loaded, want %v", got, file, want)
+		}
+	}
+}
