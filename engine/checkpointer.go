@@ -91,7 +91,7 @@ func (cp *checkpointer) step() bool {
 		err = cp.witness.step(cp)
 	}
 	if err == nil && !more {
-		err = s.purge.step()
+		err = s.eraser.purge.step()
 	}
 	if err == nil && !more {
 		more, err = s.eraser.step()

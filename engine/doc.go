@@ -113,9 +113,9 @@
 //
 // # Packages below
 //
-//	engine/segments    the stable state of a log: segments, indexes, reads of files
-//	engine/compact     compaction of those segments
-//	engine/window      the steps that a crash may interrupt
+//	engine/internal/segments    the stable state of a log: segments, indexes, reads of files
+//	engine/internal/compact     compaction of those segments
+//	engine/internal/window      the steps that a crash may interrupt
 //	engine/format      the bytes of a data directory
 //	engine/batch       record batches
 //	engine/index       segment indexes, aborted transactions

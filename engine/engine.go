@@ -62,9 +62,7 @@ type Engine struct {
 	diskBytes    atomic.Int64 // its size
 	lowDisk      atomic.Bool  // less than 1/lowShare of it is free
 	device       device
-	puncher      puncher
-	moveOut      moveOut
-	scrubber     scrubber
+	reclaimers   reclaimers
 	purgesNoted  atomic.Bool // what notePurges has found last
 	hasTiered    atomic.Bool // a log has had a run; see SetTier
 
@@ -147,7 +145,8 @@ func Open(o Options) (*Engine, error) {
 		impatient: make(chan struct{}),
 		eraser:    disk.NewEraser(),
 	}
-	e.fs, e.puncher.e, e.moveOut.e, e.scrubber.e = patientFS{o.FS, e}, e, e, e
+	e.fs = patientFS{o.FS, e}
+	e.reclaimers.puncher.e, e.reclaimers.moveOut.e, e.reclaimers.scrubber.e = e, e, e
 	e.cleaner = compact.New(e.cleanerOptions())
 	if err := e.open(); err != nil {
 		e.release()

@@ -114,7 +114,7 @@ func (m *moveOut) choose(now time.Time) bool {
 // rank says how urgently an era should move out, or is -1 if it should not.
 func (m *moveOut) rank(k *keptLog, r *era, now int64, tooDead bool) int64 {
 	e, x := m.e, k.look(r, now)
-	punches, asked := e.puncher.possible(), r.Asked() != 0
+	punches, asked := e.reclaimers.puncher.possible(), r.Asked() != 0
 	// Short ranges count only if records were deleted. Otherwise they may be padding and small batches.
 	leftOver := x.worth(min(x.short, r.Deleted.Load())) || x.halfDead && x.worth(x.short)
 	if leftOver || !punches && x.halfDead && (asked || tooDead) {
@@ -151,7 +151,7 @@ func (m *moveOut) movable(r *era, erases bool) []segments.Info {
 		}
 		return r.stuck[g.Segment]
 	})
-	if erases && m.e.puncher.possible() {
+	if erases && m.e.reclaimers.puncher.possible() {
 		return list
 	}
 	return slices.DeleteFunc(list, func(g segments.Info) bool {

@@ -99,7 +99,7 @@ func (p *puncher) choose(now time.Time) bool {
 // also do until the disk has room for a move-out. That bounds these holes to less than the room which producers must leave free.
 func (p *puncher) takesShort(r *era, now time.Time) bool {
 	e := p.e
-	return len(r.stuck) > 0 || !e.moveOut.isFreeing(now) && e.FreeBytes() < e.moveOutRoom()+e.o.DiskReserveBytes/lastShare
+	return len(r.stuck) > 0 || !e.reclaimers.moveOut.isFreeing(now) && e.FreeBytes() < e.moveOutRoom()+e.o.DiskReserveBytes/lastShare
 }
 
 // holesOf returns those of some dead ranges that get holes, their bytes, and the bytes of the others.

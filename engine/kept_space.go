@@ -35,11 +35,11 @@ const (
 // runReclaimer is the reclaimer's thread.
 func (e *Engine) runReclaimer(quit <-chan struct{}) {
 	if e.o.xfsBlockBytes() > 0 {
-		e.puncher.shortest = holeBytesMinXFS
+		e.reclaimers.puncher.shortest = holeBytesMinXFS
 	}
 	for rest := reclaimTick; sleep(quit, rest); {
-		freed := e.puncher.step() || e.moveOut.step()
-		if rest = 0; !e.scrubber.step() && !freed {
+		freed := e.reclaimers.puncher.step() || e.reclaimers.moveOut.step()
+		if rest = 0; !e.reclaimers.scrubber.step() && !freed {
 			rest = reclaimTick
 			if !e.DiskFull() && e.refusal() == nil {
 				refillSpare(&e.o, false)
@@ -139,4 +139,11 @@ func (l *Log) trims(start int64) bool {
 	}
 	g := l.stable.Locate(from)
 	return g.Segment != nil && g.Next <= start
+}
+
+// reclaimers free or erase the dead bytes of kept files, on the reclaimer's thread.
+type reclaimers struct {
+	puncher  puncher
+	moveOut  moveOut
+	scrubber scrubber
 }

@@ -33,7 +33,7 @@ func (r *keptRig) minute() {
 	for range 20 {
 		r.clock = r.clock.Add(3 * time.Second)
 		r.work()
-		for r.e.puncher.step() || r.e.moveOut.step() {
+		for r.e.reclaimers.puncher.step() || r.e.reclaimers.moveOut.step() {
 			r.work()
 		}
 	}
@@ -97,7 +97,7 @@ func TestADeletionFreesItsSpaceWithinAMinute(t *testing.T) {
 					r.withoutHoles()
 					doomed = r.e.Logs()[:3]
 				case "as XFS with room":
-					r.e.puncher.shortest = holeBytesMinXFS
+					r.e.reclaimers.puncher.shortest = holeBytesMinXFS
 					r.disk.SetFaults(func(op simdisk.Op) simdisk.Fault {
 						if op.Kind == simdisk.Punch && op.Len < holeBytesMinXFS {
 							t.Errorf("a short hole: %+v", op)
@@ -105,7 +105,7 @@ func TestADeletionFreesItsSpaceWithinAMinute(t *testing.T) {
 						return simdisk.Fault{}
 					})
 				case "as XFS without a free byte":
-					r.e.puncher.shortest = holeBytesMinXFS
+					r.e.reclaimers.puncher.shortest = holeBytesMinXFS
 					fallthrough
 				case "without a free byte":
 					r.disk.SetCapacity(512<<20 - r.e.FreeBytes())
@@ -143,7 +143,7 @@ func TestDeadBytesAreBoundedAtAnyRate(t *testing.T) {
 		for range 24 {
 			r.write(2 << 20)
 			r.retain()
-			for r.work(); r.e.puncher.step() || r.e.moveOut.step(); {
+			for r.work(); r.e.reclaimers.puncher.step() || r.e.reclaimers.moveOut.step(); {
 				r.work()
 			}
 			s := r.stats()
@@ -284,7 +284,7 @@ func quarantinedLogKeepsOnlyItsOwnBatches(t *testing.T, shortestHole int64) {
 	must.OK(t, r.disk.Rename(lost, "/away"))
 	must.OK(t, errors.Join(r.disk.SyncDir("/"), r.disk.SyncDir(lost[:strings.LastIndex(lost, "/")])))
 	r.open()
-	r.e.puncher.shortest = shortestHole
+	r.e.reclaimers.puncher.shortest = shortestHole
 	free := r.e.FreeBytes()
 	r.drop(1, 2, 3)
 	if r.minute(); r.e.Logs()[0].Quarantined() == "" || r.e.FreeBytes()-free < 15<<20*3/4 {
@@ -385,7 +385,7 @@ func TestARestartAlonePunchesNoHoleForEachCommit(t *testing.T) {
 		return simdisk.Fault{}
 	})
 	r.minute()
-	if p := &r.e.puncher; !p.guesses {
+	if p := &r.e.reclaimers.puncher; !p.guesses {
 		t.Errorf("the opening has caused no pass: %+v", p)
 	}
 }

@@ -87,7 +87,7 @@ func (e *Engine) purging(logs []*Log, trimmed bool, remove func() error) error {
 	}
 	ask := func() {
 		for _, l := range logs {
-			l.s.purge.ask(l, trimmed)
+			l.s.eraser.purge.ask(l, trimmed)
 		}
 	}
 	ask()
@@ -105,10 +105,10 @@ func (e *Engine) resumePurges() {
 	}
 	e.purgesNoted.Store(true)
 	for _, s := range e.shards {
-		s.purge.ask(nil, false)
+		s.eraser.purge.ask(nil, false)
 	}
 	for _, l := range e.Logs() {
-		l.s.purge.inherited = append(l.s.purge.inherited, l)
+		l.s.eraser.purge.inherited = append(l.s.eraser.purge.inherited, l)
 	}
 }
 
@@ -120,7 +120,7 @@ func (p *purge) pending() bool {
 }
 
 func (e *Engine) purgesPending() bool {
-	return slices.ContainsFunc(e.shards, func(s *Shard) bool { return s.purge.pending() })
+	return slices.ContainsFunc(e.shards, func(s *Shard) bool { return s.eraser.purge.pending() })
 }
 
 // notePurges makes meta say whether a purge is pending. It writes nothing once the engine has failed or closes.

@@ -76,7 +76,7 @@ func (x *scrubber) step() bool {
 
 // copyHead copies the first segment of one log of a shard. It reports whether the shard had such a log.
 func (x *scrubber) copyHead(s *Shard) bool {
-	e, p := x.e, &s.purge
+	e, p := x.e, &s.eraser.purge
 	p.mu.Lock()
 	if len(p.heads) == 0 || waits(e.now(), x.copyAt, moveOutRetry) {
 		p.mu.Unlock()
@@ -154,7 +154,7 @@ func (x *scrubber) wipeNext(now time.Time) bool {
 
 // choose begins with the newest era of a shard that has files to wipe, and reports whether it has. Files that must wait keep the purge pending.
 func (x *scrubber) choose(s *Shard, now time.Time) bool {
-	p := &s.purge
+	p := &s.eraser.purge
 	p.mu.Lock()
 	upTo, runs, settled := p.keptUpTo, p.runs, p.swaps == p.covered
 	p.mu.Unlock()
@@ -197,7 +197,7 @@ func (x *scrubber) wipe(k *keptLog, number uint64) bool {
 	}
 	k.files.Forget(number) // mapped pages would stay in the cache
 	dead := x.needed.DeadBytes(number, info.Size)
-	if holes, rest := splitHoles(dead); len(holes) > 0 && e.puncher.possible() && e.puncher.punchHoles(path, holes) == nil {
+	if holes, rest := splitHoles(dead); len(holes) > 0 && e.reclaimers.puncher.possible() && e.reclaimers.puncher.punchHoles(path, holes) == nil {
 		dead = rest
 	}
 	f, err := e.openDirect(path, os.O_RDWR)

@@ -158,7 +158,7 @@ func TestFrequentDeletionsCopyNothingAndLeaveTheWALToTheLoad(t *testing.T) {
 	r := newKeptRig(t, 1, func(o *Options) { o.Keep.BatchBytes, o.WALBytes = 0, 64<<20 })
 	l, zeros := r.e.Logs()[0], uint64(0)
 	var before ShardStats
-	copies := r.e.shards[0].purge.swaps
+	copies := r.e.shards[0].eraser.purge.swaps
 	for second := range 360 {
 		if second == 120 {
 			before, zeros = r.stats(), r.e.shards[0].stats.zeroWrites.Bytes.Load()
@@ -170,7 +170,7 @@ func TestFrequentDeletionsCopyNothingAndLeaveTheWALToTheLoad(t *testing.T) {
 			must.OK(t, l.DeleteRecords(l.AppendedEnd()-5))
 		}
 	}
-	p := &r.e.shards[0].purge
+	p := &r.e.shards[0].eraser.purge
 	zeros = r.e.shards[0].stats.zeroWrites.Bytes.Load() - zeros
 	if written := r.stats().WALBytes - before.WALBytes; p.runs < 5 || p.swaps != copies || zeros > written/4 {
 		t.Errorf("%d purges have copied %d segments, and written %d zeros beside %d bytes of commits", p.runs, p.swaps, zeros, written)

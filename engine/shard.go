@@ -72,7 +72,6 @@ type Shard struct {
 	checkpointer *checkpointer
 	eraser       *walEraser
 	kept         *keptLog
-	purge        purge
 }
 
 func newShard(e *Engine, id int) (*Shard, error) {
@@ -89,7 +88,6 @@ func newShard(e *Engine, id int) (*Shard, error) {
 	if s.ring, err = ring.New(e.o.RingBytes, e.o.CommitBytesMax, e.o.Cache.Bytes); err != nil {
 		return nil, fmt.Errorf("engine: tail ring: %w", err)
 	}
-	s.purge.s = s
 	s.stats.segmentWrites.Device, s.stats.zeroWrites.Device = &e.device.writes, &e.device.writes
 	s.moves, s.checkpointer, s.eraser, s.kept = newMoveQueue(s), newCheckpointer(s), newWALEraser(s), newKeptLog(s)
 	return s, nil

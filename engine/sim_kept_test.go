@@ -48,12 +48,12 @@ func (s *sim) stepKept() {
 	case n < 13, n >= 45 && s.aim == window.MoveOut:
 		s.log("move out")
 		s.e.lowDisk.Store(s.rng.IntN(3) > 0)
-		s.e.puncher.unsupported = !s.punches
-		s.e.moveOut.step()
+		s.e.reclaimers.puncher.unsupported = !s.punches
+		s.e.reclaimers.moveOut.step()
 	case s.punches && (n >= 50 || n >= 40 && s.aim == window.Punch):
 		s.log("punch")
 		s.e.lowDisk.Store(true)
-		s.e.puncher.step()
+		s.e.reclaimers.puncher.step()
 	case n < 15:
 		s.shard().checkpointer.step()
 	case n < 16: // a run is too short to fill many files: as if this one had been filled with large batches

@@ -751,7 +751,7 @@ func (s *sim) step() {
 		s.shard().moves.step()
 	case n < 88:
 		s.shard().checkpointer.step()
-		for i := 0; i < 3 && s.e.scrubber.step(); i++ {
+		for i := 0; i < 3 && s.e.reclaimers.scrubber.step(); i++ {
 			s.log("scrub")
 		}
 	case n < 90:

@@ -34,10 +34,10 @@ func (e *Engine) StepBackground() {
 		s.kept.step()
 		s.stepCache()
 	}
-	if !e.puncher.step() {
-		e.moveOut.step()
+	if !e.reclaimers.puncher.step() {
+		e.reclaimers.moveOut.step()
 	}
-	e.scrubber.step()
+	e.reclaimers.scrubber.step()
 }
 
 // stepCache does what tendSlabs does for the cache, without its pauses.

@@ -26,10 +26,11 @@ const eraseGraceMax = time.Minute
 type walEraser struct {
 	s          *Shard
 	erasedUpTo atomic.Int64 // unix milliseconds; any thread may read it
+	purge      purge
 }
 
 func newWALEraser(s *Shard) *walEraser {
-	w := &walEraser{s: s}
+	w := &walEraser{s: s, purge: purge{s: s}}
 	w.erasedUpTo.Store(s.e.now().UnixMilli())
 	return w
 }
@@ -77,7 +78,7 @@ func (w *walEraser) step() (bool, error) {
 	s, e := w.s, w.s.e
 	now, limit := e.now(), e.o.Keep.EraseAfter
 	x := erasure{now: now.UnixMilli(), after: limit.Milliseconds() / eraseParts * eraseMoveParts, oldest: now.UnixMilli()}
-	age, purges := s.purge.due(now)
+	age, purges := s.eraser.purge.due(now)
 	if purges {
 		x.after = min(x.after, age)
 	}
@@ -103,14 +104,14 @@ func (w *walEraser) step() (bool, error) {
 	cp := s.checkpointer
 	cp.framing.Lock()
 	defer cp.framing.Unlock()
-	ends := purges && s.purge.running.prepared && !x.isDue(x.oldest)
+	ends := purges && s.eraser.purge.running.prepared && !x.isDue(x.oldest)
 	if superseded := cp.file.SupersededAt(); ends && superseded != 0 || x.counts(superseded) {
 		if err := cp.file.Rewrite(); err != nil || !ends {
 			return true, err
 		}
 	}
 	if w.erasedUpTo.Store(x.oldest); ends {
-		s.purge.end()
+		s.eraser.purge.end()
 	}
 	return false, nil
 }

@@ -74,14 +74,7 @@ type Conn struct {
 	// lingering: closed for the handler; the descriptor stays open until the peer has had time to take its last answers.
 	lingering bool
 
-	// held counts the bytes of delivered frames that were not released. The loop sets starved when it stops reading
-	// because of them. The release that brings held below the limit clears it and posts the connection.
-	held    atomic.Int64
-	starved atomic.Bool
-	// parked is what the connection counts in memory.parked, from a Pause until the handler has released all its frames.
-	// lastParked keeps that value until the delivery of the next frame after that.
-	parked     atomic.Int64
-	lastParked int64
+	frames heldFrames
 
 	slots    slots
 	outFront *Response
@@ -418,20 +411,32 @@ func socketError(fd int) error {
 	return io.EOF
 }
 
+// heldFrames accounts for the frames that a connection has delivered to the handler.
+type heldFrames struct {
+	// held counts the bytes of delivered frames that were not released. The loop sets starved when it stops reading
+	// because of them. The release that brings held below the limit clears it and posts the connection.
+	held    atomic.Int64
+	starved atomic.Bool
+	// parked is what the connection counts in memory.parked, from a Pause until the handler has released all its frames.
+	// lastParked keeps that value until the delivery of the next frame after that.
+	parked     atomic.Int64
+	lastParked int64
+}
+
 // hold charges a frame that is about to be delivered.
 func (c *Conn) hold(n int) {
-	if c.held.Add(int64(n)) == int64(n) {
-		c.lastParked = 0
+	if c.frames.held.Add(int64(n)) == int64(n) {
+		c.frames.lastParked = 0
 	}
 }
 
 // unhold is hold's inverse, on any thread.
 func (c *Conn) unhold(n int) {
-	held := c.held.Add(int64(-n))
+	held := c.frames.held.Add(int64(-n))
 	if held == 0 {
 		c.unpark()
 	}
-	if c.starved.Load() && held < c.srv.opts.ConnMemory && c.starved.CompareAndSwap(true, false) {
+	if c.frames.starved.Load() && held < c.srv.opts.ConnMemory && c.frames.starved.CompareAndSwap(true, false) {
 		c.loop.Post((*reading)(c))
 	}
 }

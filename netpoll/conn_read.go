@@ -13,15 +13,15 @@ func (c *Conn) mayRead() bool {
 		return false
 	}
 	limit := c.srv.opts.ConnMemory
-	if c.held.Load()+int64(c.outBytes) < limit {
+	if c.frames.held.Load()+int64(c.outBytes) < limit {
 		return true
 	}
 	if int64(c.outBytes) >= limit {
 		return false // flush marks it ready
 	}
 	// Another thread may have released frames between the check and the flag, so check again.
-	c.starved.Store(true)
-	return c.held.Load()+int64(c.outBytes) < limit && c.starved.CompareAndSwap(true, false)
+	c.frames.starved.Store(true)
+	return c.frames.held.Load()+int64(c.outBytes) < limit && c.frames.starved.CompareAndSwap(true, false)
 }
 
 // read delivers what waits and reads the socket.

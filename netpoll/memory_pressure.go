@@ -124,7 +124,7 @@ func (l *Loop) sweepHalf() {
 // muted reports whether the server does not want frames from c at the moment.
 func (c *Conn) muted() bool {
 	o := &c.srv.opts
-	return c.paused || c.slots.inflight() >= o.MaxInflight || c.held.Load()+int64(c.outBytes) >= o.ConnMemory
+	return c.paused || c.slots.inflight() >= o.MaxInflight || c.frames.held.Load()+int64(c.outBytes) >= o.ConnMemory
 }
 
 func (l *Loop) sweepBlocked() {
