@@ -138,7 +138,7 @@ kafka-full:
 
 # The tests of these packages keep a core busy. $(APART) PACKAGES COMMAND runs them before the other packages, whose brokers
 # have real timeouts.
-SIMULATIONS := ./broker/sim ./engine ./broker/group ./broker/replication ./raft/logdb
+SIMULATIONS := ./broker/sim ./engine ./broker/coordinator/group ./broker/replica/replication ./raft/logdb
 APART       := $(STATIC) GO='$(GO)' tools/dev/apart.sh '$(SIMULATIONS)'
 
 .PHONY: short-tests first-tests other-short-tests long-tests
@@ -156,16 +156,16 @@ other-short-tests:
 	@$(APART) ./broker env $(TEST) -short -timeout 15m -skip '$(MANY_CORES_SAMPLE)'
 
 long-tests: build
-	@tests=$$($(RUNGO) ./tools/longtests $$($(GO) list -f '{{.Dir}}' $(PKGS))) || exit 1; \
+	@tests=$$($(RUNGO) ./tools/test/longtests $$($(GO) list -f '{{.Dir}}' $(PKGS))) || exit 1; \
 	  [ -z "$$tests" ] || $(APART) "$${tests#* }" env TEST_AFTER_SHORT=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -timeout 20m "$${tests%% *}"
 
 .PHONY: unit
 unit: ## Run all Go tests of PKGS at full length, without the real clients.
 	@$(APART) '$(PKGS)' env $(TEST) -timeout 20m
 
-# $(call clients,ENVIRONMENT,PACKAGES,FLAGS[,WRAPPER]) runs tests of tools/compat, or skips them if their modules cannot be downloaded.
+# $(call clients,ENVIRONMENT,PACKAGES,FLAGS[,WRAPPER]) runs tests of tools/test/compat, or skips them if their modules cannot be downloaded.
 define clients
-@cd tools/compat && out=$$($(1) timeout 180 $(GO) list -deps -test $(2) 2>&1 >/dev/null) || { echo "$$out"; \
+@cd tools/test/compat && out=$$($(1) timeout 180 $(GO) list -deps -test $(2) 2>&1 >/dev/null) || { echo "$$out"; \
   if grep -qE 'dial tcp|no such host|timeout|connection refused|proxyconnect' <<<"$$out"; then \
     echo "SKIPPED: the real clients, because their Go modules cannot be downloaded"; exit 0; fi; exit 1; }; \
   MILLRACE_BIN=$(CURDIR)/$(BIN) $(1) $(4) $(GO) test -vet=off -v -count=1 -timeout 30m $(3) $(2) | grep --line-buffered -vE '^=== |^ +--- PASS'
@@ -201,7 +201,7 @@ slow-clients: build
 	$(call clients,$(STATIC),.,-run '$(SLOW_CLIENTS)',$(MEMORY))
 
 # The negative controls are the tests of all files with the tag broken. That build has no io_uring, so lint covers both with it.
-CONTROL_FILES = $(shell grep -rlx --include='*_test.go' '//go:build broken' ./broker ./engine ./netpoll ./raft ./tools)
+CONTROL_FILES = $(shell grep -rlx --include='*_test.go' '//go:build broken' ./broker ./engine ./internal ./netpoll ./raft ./tools)
 CONTROL_PKGS  = $(sort $(patsubst %/,%,$(dir $(CONTROL_FILES))))
 CONTROL_TESTS = $(shell sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $(CONTROL_FILES) | paste -sd'|')
 CONTROLS      = $(PATCHED) env $(TEST) -tags broken -count=1 -timeout 30m -run '^($(CONTROL_TESTS))$$'
@@ -222,7 +222,7 @@ MANY_CORES_SAMPLE := Fetch|Produce|Request|Records|Batch|Threads|Drivers|Restart
 .PHONY: many-cores
 many-cores: build ## Run a sample of the broker's short tests and a chaos run with 16 event loops and 8 shards. FULL=1 runs all short tests.
 	TEST_MANY_CORES=1 $(if $(FULL),,$(MEMORY) env) $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip 'Release|Format|Hostile') ./broker
-	TEST_MANY_CORES=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -run '^TestAClusterThatIsTakenApart' ./tools/chaos
+	TEST_MANY_CORES=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -run '^TestAClusterThatIsTakenApart' ./tools/test/chaos
 
 .PHONY: arm64-build
 arm64-build:
@@ -230,7 +230,7 @@ arm64-build:
 
 .PHONY: vm-test
 vm-test: build ## Run the broker on Debian's kernels under QEMU. FULL=1 adds arm64, systemd, RAID and power cuts (root). RUN selects.
-	@$(RUNGO) ./tools/vmtest -bin $(BIN) -run '$(RUN)' $(if $(FULL),-full) $(ARGS)
+	@$(RUNGO) ./tools/test/vmtest -bin $(BIN) -run '$(RUN)' $(if $(FULL),-full) $(ARGS)
 
 .PHONY: dist-test
 dist-test: build ## Install, upgrade and remove the deb on this machine. This needs root.
@@ -238,7 +238,7 @@ dist-test: build ## Install, upgrade and remove the deb on this machine. This ne
 
 .PHONY: servers-test
 servers-test: dist ## Follow docs/servers.md and the recipes for restores with the deb, on three servers in namespaces. This needs root.
-	TEST_SERVERS=$(CURDIR)/dist/millrace_$(VERSION)_$$($(GO) env GOARCH).deb $(TEST) -count=1 -v -timeout 30m ./tools/servers
+	TEST_SERVERS=$(CURDIR)/dist/millrace_$(VERSION)_$$($(GO) env GOARCH).deb $(TEST) -count=1 -v -timeout 30m ./tools/test/servers
 
 .PHONY: incidents
 incidents: build ## Cause incidents on real nodes, and check the alerts of a real Prometheus. This needs root. RUN selects.
@@ -255,23 +255,23 @@ chart-build:
 
 .PHONY: kube-test
 kube-test: dist ## Test the image and the chart on a real Kubernetes, in namespaces of its own. This needs root. RUN="typo grow" selects.
-	@RUN='$(RUN)' tools/kubetest/run.sh
+	@RUN='$(RUN)' tools/test/kubetest/run.sh
 
 .PHONY: authorizer
 authorizer: ## Compare a million ACL decisions with those of Apache Kafka's authorizer. N and SEED select others.
-	@$(RUNGO) ./tools/kafkatests -decisions $(or $(N),1000000) -seed $(or $(SEED),1)
+	@$(RUNGO) ./tools/test/kafkatests -decisions $(or $(N),1000000) -seed $(or $(SEED),1)
 
 .PHONY: kafka-tests kafka-sample
 kafka-tests: build ## Run Apache Kafka's own integration tests. SUITE, CLASS and SHORT=1 select some, and UPDATE=1 records the results.
-	@$(MEMORY) env $(RUNGO) ./tools/kafkatests -bin $(BIN) -suite '$(or $(SUITE),.)' -class '$(or $(CLASS),.)' $(if $(SHORT),-short) $(if $(UPDATE),-update) $(ARGS)
+	@$(MEMORY) env $(RUNGO) ./tools/test/kafkatests -bin $(BIN) -suite '$(or $(SUITE),.)' -class '$(or $(CLASS),.)' $(if $(SHORT),-short) $(if $(UPDATE),-update) $(ARGS)
 
 kafka-sample: build
-	@$(MEMORY) env $(RUNGO) ./tools/kafkatests -bin $(BIN) -sample
+	@$(MEMORY) env $(RUNGO) ./tools/test/kafkatests -bin $(BIN) -sample
 
 RACE := CGO_ENABLED=1 $(GO) test -vet=off -race
 # CI runs the race detector on the parts in which threads meet. The slowest come first.
-RACE_SAMPLE := ./broker ./engine ./netpoll ./broker/replication ./raft ./broker/coordinatorapi ./broker/internal/heal ./broker/replica \
-  ./raft/transport ./raft/controller ./engine/dirs ./engine/disk ./engine/internal/wakeup ./broker/audit ./broker/internal/check ./broker/internal/fetch ./broker/membership/... ./broker/mirror ./broker/tier
+RACE_SAMPLE := ./broker ./engine ./netpoll ./broker/replica/replication ./raft ./broker/api/coordinatorapi ./broker/cluster/heal ./broker/replica \
+  ./raft/transport ./raft/controller ./engine/dirs ./engine/disk ./engine/internal/wakeup ./broker/request/audit ./broker/api/check ./broker/api/fetch ./broker/cluster/membership/... ./broker/mirror ./broker/tier
 
 .PHONY: race race-sample race-build
 race: ## Run the short Go tests under the race detector. FULL=1 runs all of them at full length.
@@ -315,13 +315,13 @@ nightly-seeds nightly-fuzz:
 	@MAKE="$(MAKE)" tools/dev/nightly.sh $(@:nightly-%=%) '$(DURATION)'
 
 grids:
-	@tools/dev/grids.sh env $(TEST) -count=1 -timeout 2h ./broker/internal/admission
+	@tools/dev/grids.sh env $(TEST) -count=1 -timeout 2h ./broker/replica/admission
 
 effects: ## Record what 200 seeds of two simulations do in bin/effects, or compare with that record. A refactoring must not change it.
 	@TEST_EFFECTS=$(CURDIR)/bin/effects $(TEST) -count=1 -v -run '^Test(Simulation|Cluster)Effects$$' $(if $(filter ./...,$(PKGS)),./engine ./broker/sim,$(PKGS))
 
 # The trials mostly wait, so they overlap. Without a package in its arguments, go test prints the table also after a success.
-DAMAGE = cd tools/damage && $(TEST) -timeout 2h -binary $(CURDIR)/$(BIN)
+DAMAGE = cd tools/test/damage && $(TEST) -timeout 2h -binary $(CURDIR)/$(BIN)
 
 .PHONY: damage-test damage-sample
 damage-test: build ## Damage every kind of file of real brokers, and print what each fault costs. RUN selects trials. EIO needs root.
@@ -332,21 +332,21 @@ damage-sample: build
 
 .PHONY: chaos-clients
 chaos-clients:
-	-cd tools/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload # clients on librdkafka, where it is available
+	-cd tools/test/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload # clients on librdkafka, where it is available
 
 .PHONY: chaos
 chaos: build chaos-clients ## Kill a broker under load for DURATION and check every record. ARGS=-power cuts the power instead (root).
-	$(RUNGO) ./tools/chaos -crash -rate 1000 -bin $(BIN) -duration $(DURATION) $(ARGS)
+	$(RUNGO) ./tools/test/chaos -crash -rate 1000 -bin $(BIN) -duration $(DURATION) $(ARGS)
 
 .PHONY: chaos-cluster
 chaos-cluster: build chaos-clients ## Inject faults into three nodes under load for DURATION. ARGS="-network -disks" adds network and disk faults (root).
-	$(RUNGO) ./tools/chaos -bin $(BIN) -duration $(DURATION) $(ARGS)
+	$(RUNGO) ./tools/test/chaos -bin $(BIN) -duration $(DURATION) $(ARGS)
 
 .PHONY: idempotence
 idempotence: DURATION = 20m
 idempotence: build ## Restart and pause three nodes for 20 minutes, or DURATION. Producers of four libraries must store each record once.
-	$(STATIC) $(GO) build -o bin/chaos ./tools/chaos
-	cd tools/compat && $(STATIC) $(GO) build -o $(CURDIR)/bin/ ./saramaload && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/ ./rdkafkaload
+	$(STATIC) $(GO) build -o bin/chaos ./tools/test/chaos
+	cd tools/test/compat && $(STATIC) $(GO) build -o $(CURDIR)/bin/ ./saramaload && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/ ./rdkafkaload
 	$(call clients,$(STATIC) TEST_IDEMPOTENCE='-duration $(DURATION) -partitions 3 -message-size 100 $(ARGS)',.,-timeout 0 -run '^TestIdempotentProducers')
 
 ##@ Lint and generate
@@ -356,7 +356,7 @@ vet:
 	$(STATIC) $(GO) vet $(PKGS)
 
 # The packages with files that only other build tags show.
-OTHER_TAGS = ./engine/disk/uring ./engine/disabledrules $(CONTROL_PKGS)
+OTHER_TAGS = ./engine/disk/uring ./internal/disabledrules $(CONTROL_PKGS)
 
 .PHONY: lint
 lint: vet ## Check the format, and run vet, staticcheck and, where it is installed, shellcheck.
@@ -364,10 +364,10 @@ lint: vet ## Check the format, and run vet, staticcheck and, where it is install
 	$(TOOL) staticcheck $(PKGS)
 	$(PATCHED) env $(TOOL) staticcheck -tags broken $(OTHER_TAGS) # without io_uring; make controls reuses what this compiles
 	$(PATCHED) env $(STATIC) $(GO) vet -tags broken $(OTHER_TAGS)
-	@cd tools/compat && if $(GO) list -deps -test ./... >/dev/null 2>&1; then \
+	@cd tools/test/compat && if $(GO) list -deps -test ./... >/dev/null 2>&1; then \
 	  staticcheck=$$(cd ../.. && $(TOOL) -n staticcheck) && \
 	  $(STATIC) $(GO) vet ./... && $(STATIC) $$staticcheck ./... && $(GO) vet $(CGO_CLIENTS) && $$staticcheck $(CGO_CLIENTS); \
-	  else echo "SKIPPED: tools/compat, because its Go modules cannot be downloaded"; fi
+	  else echo "SKIPPED: tools/test/compat, because its Go modules cannot be downloaded"; fi
 	@if command -v shellcheck >/dev/null; then shellcheck .ci/run $$(git ls-files '*.sh'); else echo "SKIPPED: shellcheck is not installed"; fi
 
 .PHONY: vuln
@@ -375,8 +375,8 @@ vuln: ## Look up the code that the binary can reach in Go's vulnerability databa
 	$(STATIC) $(GO) tool -modfile=tools/dev/vuln.mod govulncheck $(ARGS) ./tools/millrace
 
 .PHONY: generate
-generate: ## Regenerate the switches of the negative controls from engine/disabledrules/rules.go.
-	MILLRACE_UPDATE=1 $(TEST) -count=1 -run 'AreGenerated' ./tools/lint
+generate: ## Regenerate the switches of the negative controls from internal/disabledrules/rules.go.
+	MILLRACE_UPDATE=1 $(TEST) -count=1 -run 'AreGenerated' ./tools/test/lint
 
 .PHONY: fmt
 fmt: ## Format the Go code.

@@ -71,7 +71,7 @@ func TestEveryAPIIsRecordedOrKnownToChangeNothing(t *testing.T) {
 		key := kmsg.Key(row.Key)
 		changes, known := audit.Classify(key)
 		if !known {
-			t.Errorf("the audit trail does not know %s: add it to rules or to unrecorded in broker/audit/requests.go", key.Name())
+			t.Errorf("the audit trail does not know %s: add it to rules or to unrecorded in broker/request/audit/requests.go", key.Name())
 		}
 		if !known || !a.Broker.Offers(row.Key) {
 			continue

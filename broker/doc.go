@@ -1,6 +1,6 @@
 // Package broker answers the requests of Kafka's protocol. Records are kept by package engine, connections by netpoll,
 // and the cluster's metadata by raft. The package itself starts and stops the parts, dispatches requests, and handles those
-// that use the state of a connection: Produce, ShareFetch and authentication. The other handlers are in internal/fetch,
+// that use the state of a connection: Produce, ShareFetch and authentication. The other handlers are in api/fetch,
 // adminapi, coordinatorapi and partitionapi. Packages request and view have what all handlers share.
 //
 //	netpoll.Conn ── frame ──> OnFrame ── header, dispatch table (dispatch.go)
@@ -16,8 +16,8 @@
 //
 // # Life of a produce request
 //
-// The event loop delivers the frame to OnFrame, and internal/produce reads it in place. Each batch is checked (length, CRC-32C,
-// counts, timestamps), by the loop or by the checkers of internal/check. On the loop, and in the order of its connection,
+// The event loop delivers the frame to OnFrame, and api/produce reads it in place. Each batch is checked (length, CRC-32C,
+// counts, timestamps), by the loop or by the checkers of api/check. On the loop, and in the order of its connection,
 // it then gets its offsets under the engine's lock and is copied into the open commit. At the end of the
 // turn the loop submits the commit. After the flush the shard calls Partition.Progress, which moves the high watermark
 // and answers the requests that waited for it, in the order of their connections. A request with acks=0 takes the same
@@ -99,7 +99,7 @@
 // A client may learn from one broker that another one leads before that broker has applied the same metadata. Its
 // requests then wait, for seconds at most, until the metadata is applied (view.Behind). A Produce request is parked, so
 // that later batches cannot overtake it. A broker that has just lost a partition refuses at once. After a refused batch,
-// the producer's later batches for the partition are refused too, until it sends the first one again (internal/inflight).
+// the producer's later batches for the partition are refused too, until it sends the first one again (api/inflight).
 //
 // # Rights
 //

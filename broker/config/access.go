@@ -233,6 +233,12 @@ const (
 // RackAwareReads reports whether consumers are redirected to followers in their rack (KIP-392).
 func (b *Broker) RackAwareReads() bool { return b.get("replica.selector.class").text == rackSelector }
 
+// The internal topics whose settings a broker's file has.
+const (
+	OffsetsTopic     = "__consumer_offsets"
+	TransactionTopic = "__transaction_state"
+)
+
 // OffsetsTopicConfigs returns the topic settings for a new __consumer_offsets.
 func (b *Broker) OffsetsTopicConfigs() map[string]string {
 	return map[string]string{

@@ -12,7 +12,7 @@ import (
 
 // Compaction removes tombstones and transaction markers after delete.retention.ms. A replica that has the records before
 // them and misses them would show deleted keys and aborted records. Three rules prevent that, without a message of their
-// own (see engine/compact/deletions.go for holds and traces):
+// own (see engine/internal/compact/deletions.go for holds and traces):
 //
 //  1. A leader holds deletions back for a follower that is connected.
 //  2. A follower that receives a trace of a removed deletion begins again with an empty log, once its leader has no damage.

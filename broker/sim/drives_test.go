@@ -135,7 +135,7 @@ func (n *node) abandon() {
 	n.store = nil
 }
 
-// keepDirectories is the broker's: see broker/membership/directories.go.
+// keepDirectories is the broker's: see broker/cluster/membership/directories.go.
 func (n *node) keepDirectories() {
 	reporting := false
 	report := func() {

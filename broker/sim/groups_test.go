@@ -18,7 +18,7 @@ import (
 )
 
 // The broker's part of groups: their coordinator, which runs in the node that leads the partition of their log. See
-// broker/coordinatorapi.
+// broker/api/coordinatorapi.
 
 type groupStep func(now time.Time, s *group.Machine, token any) coordinator.Effects
 

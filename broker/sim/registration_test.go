@@ -5,7 +5,7 @@ import (
 	"millrace/raft"
 )
 
-// register is what the broker does before anything else: see Register in broker/membership.
+// register is what the broker does before anything else: see Register in broker/cluster/membership.
 func (n *node) register() {
 	last := n.readRegistration()
 	boot, err := n.disk.BootID()

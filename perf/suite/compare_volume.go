@@ -14,7 +14,7 @@ import (
 	"millrace/internal/testkit/process"
 )
 
-// volumeShape has the flags of the model volumes, which tools/volume provides.
+// volumeShape has the flags of the model volumes, which perf/volume provides.
 type volumeShape struct {
 	gb, mb, iops float64
 	latency      time.Duration

@@ -18,7 +18,7 @@
 //	             +-> cases: each beside the figure that it is compared with ----------+
 //
 // In the rows of sharing (compare_sharing*.go), a small application runs beside a neighbour, on the machine's disk or on the model volumes
-// of tools/volume. Two controls (controls.go) tell a stall of the machine from one of the broker.
+// of perf/volume. Two controls (controls.go) tell a stall of the machine from one of the broker.
 //
 // The survey (survey*.go) sends a few loads to one broker, or to brokers that run elsewhere, and names the limit of each.
 //

@@ -26,7 +26,7 @@ type outage struct {
 func (s *suite) outages(ctx context.Context, faults int) ([]outage, error) {
 	program := s.bin("chaos")
 	if _, err := os.Stat(program); err != nil {
-		return nil, fmt.Errorf("%w: tools/chaos was not built", errSkipped)
+		return nil, fmt.Errorf("%w: tools/test/chaos was not built", errSkipped)
 	}
 	dir, err := scratch(s.opts.dir)
 	if err != nil {

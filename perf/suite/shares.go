@@ -16,7 +16,7 @@ var activities = map[string]string{
 	"millrace/broker.(*Broker).OnFrame":           "requests",
 	"millrace/engine/batch.":                      "checking batches",
 	"millrace/broker/replica.(*Partition).Append": "appending",
-	"millrace/broker/replication.":                "replication",
+	"millrace/broker/replica/replication.":        "replication",
 	"millrace/engine.(*Shard).Poll":               "write-ahead log",
 	"main.(*journal).":                            "write-ahead log",
 	"io_wq_worker":                                "write-ahead log",

@@ -89,7 +89,7 @@ func (s *suite) begin(ctx context.Context) {
 	}
 	needed := slices.ContainsFunc(s.lineUp(), func(p *contender) bool { return slices.Equal(p.row.generator, withRdkafka) })
 	if _, err := os.Stat(s.bin(withRdkafka[0])); err != nil && needed {
-		s.note("SKIPPED: S1, since the load generator over librdkafka could not be built (it needs a C compiler and the modules of tools/compat)")
+		s.note("SKIPPED: S1, since the load generator over librdkafka could not be built (it needs a C compiler and the modules of tools/test/compat)")
 	}
 	if s.opts.loop {
 		var err error

@@ -37,7 +37,7 @@ func TestEveryCallIsRecorded(t *testing.T) {
 		for message, encoding := range map[string]calls.Encoding{"request": e.Request, "response": e.Response} {
 			prefix := fmt.Sprintf("%s/%d-%s", release, e.Number, message)
 			if encoding != calls.Empty && !slices.ContainsFunc(records, func(r string) bool { return strings.HasPrefix(r, prefix) }) {
-				t.Errorf("%s has no record %s*.txt; tools/testkit/testcalls/doc.go says how to add it", e.Name, prefix)
+				t.Errorf("%s has no record %s*.txt; internal/testkit/testcalls/doc.go says how to add it", e.Name, prefix)
 			}
 		}
 	}

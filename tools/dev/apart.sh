@@ -8,14 +8,14 @@ shift 2
 [ ${#packages[@]} -gt 0 ] || { echo "apart.sh: no packages to test" >&2; exit 1; }
 busy=$("${GO:-go}" list "${simulations[@]}") && all=$("${GO:-go}" list "${packages[@]}") || exit 1
 # The slowest packages start first, so that none runs alone at the end.
-slowest='/(engine|broker|broker/mirror|broker/sim|tools/chaos|tools/millrace)$'
+slowest='/(engine|broker|broker/mirror|broker/sim|tools/test/chaos|tools/millrace)$'
 all=$(grep -E "$slowest" <<<"$all"; grep -vE "$slowest" <<<"$all")
 mapfile -t first < <(grep -xF "$busy" <<<"$all")
 mapfile -t second < <(grep -vxF "$busy" <<<"$all")
 cores=$(getconf _NPROCESSORS_ONLN)
 failed=0
 
-report() { "${GO:-go}" run ./tools/testreport; }
+report() { "${GO:-go}" run ./tools/test/testreport; }
 
 [ ${#first[@]} = 0 ] || "$@" -json -p "$cores" "${first[@]}" | report || failed=1
 # Many of these tests wait for timers, so one package more than there are cores runs at a time.

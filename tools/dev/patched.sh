@@ -2,7 +2,7 @@
 # Runs a go command with the patch of the negative controls laid over the tree, which stays as it is: patched.sh COMMAND...
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
-patch=$root/engine/disabledrules/controls.patch
+patch=$root/internal/disabledrules/controls.patch
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

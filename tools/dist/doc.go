@@ -15,5 +15,5 @@
 //	test.sh      installs, upgrades and removes the deb
 //
 // The tests of the chart are here, too (`make chart-test`). kube_*_test.go stand in for Helm and Kubernetes, chart_*.go
-// check what is rendered, and rollout_test.go runs the pods as processes. tools/kubetest uses a real Kubernetes.
+// check what is rendered, and rollout_test.go runs the pods as processes. tools/test/kubetest uses a real Kubernetes.
 package main

@@ -33,7 +33,7 @@ func printed(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = web.Close(context.Background()) })
-	conf, err := config.New(map[string]string{"ssl.keystore.location": "../../broker/certs/testdata/keys.pem"})
+	conf, err := config.New(map[string]string{"ssl.keystore.location": "../../broker/security/certs/testdata/keys.pem"})
 	if err != nil {
 		t.Fatal(err)
 	}

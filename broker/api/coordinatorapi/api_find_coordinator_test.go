@@ -15,7 +15,7 @@ import (
 func TestLogNamesFinalizeForTheNewerGroupProtocols(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
+	testcluster.Unpack(t, "../../testdata/format-1.tgz", dir)
 	var log bytes.Buffer
 	b, stop := testcluster.StartBroker(t, dir, func(o *broker.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	if err := kadm.NewClient(testcluster.Client(t, b)).FindGroupCoordinators(testcluster.Context(t), "one", "two").Error(); err != nil {

@@ -44,7 +44,7 @@ func missingTopics(a *testcluster.Caller, req *kmsg.StreamsGroupHeartbeatRequest
 func TestStreamsGroupsBeginWithTheirMetadataLevel(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
+	testcluster.Unpack(t, "../../testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)
 	a := testcluster.CallerOf(t, b)
 	offered := func() (apis, version int) {

@@ -25,7 +25,7 @@ import (
 func TestTransactionsBeginWithTheirMetadataLevel(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
+	testcluster.Unpack(t, "../../testdata/format-1.tgz", dir)
 	b, _ := testcluster.StartBroker(t, dir)
 	a := testcluster.CallerOf(t, b)
 	// librdkafka repeats its search for a coordinator after any code but TRANSACTIONAL_ID_AUTHORIZATION_FAILED. Other clients get

@@ -272,7 +272,7 @@ func TestDelegationTokensNeedASecret(t *testing.T) {
 
 func TestDelegationTokensNeedTheirMetadataLevel(t *testing.T) {
 	dir := t.TempDir()
-	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
+	testcluster.Unpack(t, "../../testdata/format-1.tgz", dir)
 	b := testcluster.StartLogins(t, "PLAIN", func(o *broker.Options) { o.DataDir = dir }, tokenSecretSetting, "key")
 	alice := dialAs(t, b, "alice")
 	wantTokenCode(t, "below the level", createToken(alice, "").ErrorCode, errcode.UnsupportedVersion)

@@ -60,7 +60,7 @@ func setOnBroker(t *testing.T, c *kgo.Client, name, value string) {
 func TestDirectoryOfAReleaseGetsMoreDisksAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
 	home, second, _ := testcluster.ThreePaths(t)
-	testcluster.Unpack(t, "../testdata/format-1.tgz", home)
+	testcluster.Unpack(t, "../../testdata/format-1.tgz", home)
 	b, stop := testcluster.StartBroker(t, home, testcluster.WithDirs(t, second))
 	if _, err := os.Stat(second); !os.IsNotExist(err) {
 		t.Fatalf("the second path is used before the level is finalized: %v", err)
@@ -286,7 +286,7 @@ func TestNodeRetreatsFromItsFullDiskOnly(t *testing.T) {
 func TestSeveralDirectoriesAreServed(t *testing.T) {
 	t.Parallel()
 	home, second, third := testcluster.ThreePaths(t)
-	testcluster.Unpack(t, "../testdata/several-dirs.tgz", filepath.Dir(home))
+	testcluster.Unpack(t, "../../testdata/several-dirs.tgz", filepath.Dir(home))
 	b, _ := testcluster.StartBroker(t, home, testcluster.WithDirs(t, third, second))
 	if err := b.View.Propose(testcluster.Context(t), raft.AlterConfigs{Resources: []raft.ConfigChange{{
 		Resource: raft.ConfigResource{Type: raft.ConfigBroker, Name: "1"}, Replace: true, // ends the throttle

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"millrace/broker/config"
-	"millrace/broker/request/topicname"
 	"millrace/raft"
 	"millrace/raft/controller"
 )
@@ -42,9 +41,9 @@ type fileSetting struct {
 var fileSettings = func() []fileSetting {
 	topic := func(name string) raft.ConfigResource { return raft.ConfigResource{Type: raft.ConfigTopic, Name: name} }
 	all := []fileSetting{
-		{"offsets.topic.segment.bytes", topic(topicname.Offsets), config.SegmentBytes},
-		{"transaction.state.log.min.isr", topic(topicname.TransactionState), config.MinInsyncReplicas},
-		{"transaction.state.log.segment.bytes", topic(topicname.TransactionState), config.SegmentBytes},
+		{"offsets.topic.segment.bytes", topic(config.OffsetsTopic), config.SegmentBytes},
+		{"transaction.state.log.min.isr", topic(config.TransactionTopic), config.MinInsyncReplicas},
+		{"transaction.state.log.segment.bytes", topic(config.TransactionTopic), config.SegmentBytes},
 	}
 	for _, name := range sharedSettings {
 		if name != config.PausedUntil { // no file can have it
@@ -58,9 +57,9 @@ var fileSettings = func() []fileSetting {
 func (s fileSetting) valueBy(file *config.Broker, img *raft.Image) (string, raft.Origin) {
 	value, given := file.Static(s.name)
 	switch {
-	case s.resource.Name == topicname.Offsets:
+	case s.resource.Name == config.OffsetsTopic:
 		value = file.OffsetsTopicConfigs()[s.key]
-	case s.resource.Name == topicname.TransactionState:
+	case s.resource.Name == config.TransactionTopic:
 		value = file.TransactionTopicConfigs()[s.key]
 	case !given && s.name == config.MinInsyncReplicas && len(img.Brokers) >= 3:
 		value = raft.DefaultMinISR

@@ -3,14 +3,15 @@ package topicname
 import (
 	"regexp"
 
+	"millrace/broker/config"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
 )
 
 // The names of Kafka's internal topics.
 const (
-	Offsets          = "__consumer_offsets" // state of groups and their committed offsets
-	TransactionState = "__transaction_state"
+	Offsets          = config.OffsetsTopic // state of groups and their committed offsets
+	TransactionState = config.TransactionTopic
 	ClusterMetadata  = "__cluster_metadata"
 )
 

@@ -5,5 +5,5 @@
 // its value. A call whose request is empty has only a response. Records are never edited. This command adds those of a release, or,
 // for one package, those of a new call:
 //
-//	TEST_RECORD_CALLS=$PWD/tools/testkit/testcalls/testdata/RELEASE go test -run TestCallsOfReleases ./broker/... ./raft/...
+//	TEST_RECORD_CALLS=$PWD/internal/testkit/testcalls/testdata/RELEASE go test -run TestCallsOfReleases ./broker/... ./raft/...
 package testcalls

@@ -30,7 +30,7 @@ func records(t testing.TB, method uint16, name string, today func() record) (all
 	file := fmt.Sprintf("%d-%s.txt", method, name)
 	for _, path := range must.Get(fs.Glob(testdata, "testdata/*/"+file)) {
 		lines := strings.Split(strings.TrimSuffix(string(must.Get(testdata.ReadFile(path))), "\n"), "\n")
-		all = append(all, record{"tools/testkit/testcalls/" + path, must.Get(hex.DecodeString(lines[0])), lines[1:]})
+		all = append(all, record{"internal/testkit/testcalls/" + path, must.Get(hex.DecodeString(lines[0])), lines[1:]})
 	}
 	if dir := os.Getenv("TEST_RECORD_CALLS"); dir != "" {
 		if _, err := os.Stat(filepath.Join(dir, file)); os.IsNotExist(err) {
@@ -43,7 +43,7 @@ func records(t testing.TB, method uint16, name string, today func() record) (all
 		}
 	}
 	if len(all) == 0 {
-		t.Fatalf("no release has the record %s; tools/testkit/testcalls/doc.go says how to add it", file)
+		t.Fatalf("no release has the record %s; internal/testkit/testcalls/doc.go says how to add it", file)
 	}
 	return all
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestRawLoadsAndReadsOverTLS(t *testing.T) {
-	const stores = "../../../broker/certs/testdata/"
+	const stores = "../../../broker/security/certs/testdata/"
 	store, err := certs.Open(certs.Options{Keys: certs.Source{File: stores + "keys.pem"}, Trust: certs.Source{File: stores + "trust.pem"}})
 	if err != nil {
 		t.Fatal(err)

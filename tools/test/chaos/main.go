@@ -55,7 +55,7 @@ func command() (int, error) {
 	flag.StringVar(&check, "check", "", "check this recorded history instead of a cluster")
 	flag.BoolVar(&failover, "failover", false, "measure how long acknowledgements pause for each kind of fault, and print JSON")
 	flag.IntVar(&o.rounds, "rounds", 0, "stop after this number of faults; with -failover, the number of each kind (default 20)")
-	flag.StringVar(&o.librdkafka, "librdkafka", "bin/rdkafkaload", "program of tools/compat/rdkafkaload, for additional clients with librdkafka; ignored if it does not exist")
+	flag.StringVar(&o.librdkafka, "librdkafka", "bin/rdkafkaload", "program of tools/test/compat/rdkafkaload, for additional clients with librdkafka; ignored if it does not exist")
 	flag.BoolVar(&o.idempotence, "idempotence", false, "only idempotent producers, restarts and pauses, and also a topic with one replica")
 	flag.Func("producer", "`command` of a further idempotent producer that behaves like rdkafkaload; may be repeated", func(command string) error {
 		words := strings.Fields(command)

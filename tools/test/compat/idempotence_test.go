@@ -9,7 +9,7 @@ import (
 	"millrace/internal/testkit/must"
 )
 
-// The test installs the Java client, and runs tools/chaos with the programs that make idempotence has built. TEST_IDEMPOTENCE has
+// The test installs the Java client, and runs tools/test/chaos with the programs that make idempotence has built. TEST_IDEMPOTENCE has
 // further flags of chaos.
 func TestIdempotentProducersStoreEachRecordOnce(t *testing.T) {
 	flags := strings.Fields(os.Getenv("TEST_IDEMPOTENCE"))
@@ -25,6 +25,6 @@ func TestIdempotentProducersStoreEachRecordOnce(t *testing.T) {
 	chaos := exec.CommandContext(t.Context(), "bin/chaos", "-idempotence", "-bin", binary(t),
 		"-producer", "bin/rdkafkaload -idempotent", "-producer", "bin/saramaload", "-producer", "java "+strings.Join(load, " "))
 	chaos.Args = append(chaos.Args, flags...)
-	chaos.Dir, chaos.Stdout, chaos.Stderr = "../..", os.Stdout, os.Stdout
+	chaos.Dir, chaos.Stdout, chaos.Stderr = "../../..", os.Stdout, os.Stdout
 	must.OK(t, chaos.Run())
 }

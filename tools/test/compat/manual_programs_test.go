@@ -22,7 +22,7 @@ var (
 
 // savePrograms writes the programs of a page of the manual to a new directory.
 func savePrograms(t *testing.T, name string) (page, dir string) {
-	page, dir = string(must.Get(os.ReadFile("../../docs/"+name))), t.TempDir()
+	page, dir = string(must.Get(os.ReadFile("../../../docs/"+name))), t.TempDir()
 	for _, m := range printedProgram.FindAllStringSubmatch(page, -1) {
 		must.OK(t, os.WriteFile(filepath.Join(dir, m[2]), []byte(m[1]), 0o644))
 	}

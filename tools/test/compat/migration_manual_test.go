@@ -44,7 +44,7 @@ func newReader(t *testing.T, k *kafkaCluster, here *server) reader {
 // script returns the nth block of commands below a heading.
 func (r reader) script(heading string, n int) string {
 	r.t.Helper()
-	page, err := os.ReadFile("../../docs/migrating.md")
+	page, err := os.ReadFile("../../../docs/migrating.md")
 	must.OK(r.t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")

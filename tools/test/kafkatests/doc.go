@@ -29,7 +29,7 @@
 // logs the clients in under that name. Brokers of tests with the annotation may ask for SSL, or for SASL_PLAINTEXT with Kafka's two
 // test users.
 //
-// --decisions N runs no tests: Kafka's StandardAuthorizer and package broker/acl decide N times about the same rules and clients
+// --decisions N runs no tests: Kafka's StandardAuthorizer and package broker/security/acl decide N times about the same rules and clients
 // (java/authorizer). The first difference ends the command with 1, and is printed with its rules.
 //
 // Tests that Kafka marks with the annotation Flaky do not run, as in Kafka's own builds.

@@ -188,7 +188,7 @@ func others(all map[string]expectation) string {
 		{outcomeMissing, "need missing features"},
 		{outcomeInternals, "need the internals of Kafka's JVM"},
 		{outcomeDiffers, "check behaviour that [differs on purpose](docs/differences.md)"},
-		{outcomeFault, "show a [known fault](tools/kafkatests/expected.txt)"},
+		{outcomeFault, "show a [known fault](tools/test/kafkatests/expected.txt)"},
 	} {
 		if n := tests[p.outcome]; n > 0 {
 			parts = append(parts, fmt.Sprint(n, " ", p.text))

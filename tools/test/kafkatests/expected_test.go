@@ -17,7 +17,7 @@ func listed(t *testing.T) map[string]expectation {
 }
 
 func TestReadmeSaysHowManyTestsPass(t *testing.T) {
-	text, err := os.ReadFile("../../README.md")
+	text, err := os.ReadFile("../../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // The folder of this command in the project, from whose root it runs.
-const here = "tools/kafkatests"
+const here = "tools/test/kafkatests"
 
 type options struct {
 	binary, suite, class, only, work string

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the Podman commands of docs/install.md, and then a tightly limited container with the admin address on the same volume.
 set -euo pipefail
-# shellcheck source=tools/kubetest/lib.sh
+# shellcheck source=tools/test/kubetest/lib.sh
 . "$(dirname "$0")/lib.sh"
 cd "$DIST"
 cat >/etc/containers/containers.conf <<END
@@ -16,7 +16,7 @@ seq 1000 | timeout 60 kcat -b localhost:9092 -P -t orders
 podman rm --force --latest
 
 # shellcheck disable=SC2016 # the backticks are Markdown
-read -ra admin < <(sed -n 's/^- Metrics and probes need `\([^`]*\)`.*/\1/p' "$HERE/../../docs/install.md")
+read -ra admin < <(sed -n 's/^- Metrics and probes need `\([^`]*\)`.*/\1/p' "$HERE/../../../docs/install.md")
 podman run -d -p 9092:9092 -v millrace:/data -e MILLRACE_ADVERTISED_ADDR=localhost "${admin[@]}" \
   --read-only --read-only-tmpfs=false --cap-drop ALL --security-opt no-new-privileges --memory 256m --cpus 0.5 "millrace:$VERSION"
 retry 60 "$TOOLS/bin/python" -c 'import urllib.request; urllib.request.urlopen("http://127.0.0.1:9644/readyz", timeout=5)'

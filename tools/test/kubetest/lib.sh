@@ -37,7 +37,7 @@ printed() {
     /^ *```/ { code = !code; if (code && within) block++; next }
     !code && sub(/^#+ /, "") { within = $0 == heading }
     code && within && block == n { print; found = 1 }
-    END { exit !found }' "$HERE/../../docs/$1" || fail "docs/$1 has no block $3 below $2" >&2
+    END { exit !found }' "$HERE/../../../docs/$1" || fail "docs/$1 has no block $3 below $2" >&2
 }
 
 # manual HEADING [N] runs a block of docs/kubernetes.md, with its placeholders filled in.

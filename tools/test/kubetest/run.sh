@@ -15,7 +15,7 @@
 #   load.py       a producer with acks=all that reads its records back
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
-cd "$here/../.."
+cd "$here/../../.."
 
 # The longest come first.
 all=(grow secure update upgrade outside typo secure_new one_to_three volumes image)

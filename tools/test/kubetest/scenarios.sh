@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # scenarios.sh NAME runs the function scenario_NAME on the Kubernetes of cluster.sh.
 set -euo pipefail
-# shellcheck source=tools/kubetest/lib.sh
+# shellcheck source=tools/test/kubetest/lib.sh
 . "$(dirname "$0")/lib.sh"
 
 # begin installs a release as the manual does, and creates the topic of the load.

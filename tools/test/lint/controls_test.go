@@ -23,7 +23,7 @@ func releasedSwitches(t *testing.T) *types.Scope {
 	t.Helper()
 	release := build.Default
 	release.BuildTags = []string{"uring"}
-	pkg, err := release.ImportDir(filepath.Join(root, "engine/disabledrules"), 0)
+	pkg, err := release.ImportDir(filepath.Join(root, "internal/disabledrules"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestReleasedBinaryHasNoSwitchThatDisablesARule(t *testing.T) {
 		}
 	}
 	for _, f := range goFiles(t) {
-		if !strings.HasSuffix(f.path, "_test.go") && f.folder != "engine/disabledrules" && brokenConstraint.MatchString(f.text) {
+		if !strings.HasSuffix(f.path, "_test.go") && f.folder != "internal/disabledrules" && brokenConstraint.MatchString(f.text) {
 			t.Errorf("%s depends on the tag broken: use a switch of package disabledrules", f.path)
 		}
 	}
@@ -69,7 +69,7 @@ var (
 // A switch that the product does not read disables nothing, and one that no test sets proves nothing.
 func TestEverySwitchHasItsNegativeControl(t *testing.T) {
 	read, set := map[string]bool{}, map[string]bool{"Any": true}
-	patch := must.Get(os.ReadFile(filepath.Join(root, "engine/disabledrules/controls.patch")))
+	patch := must.Get(os.ReadFile(filepath.Join(root, "internal/disabledrules/controls.patch")))
 	for _, m := range switchUse.FindAllSubmatch(patch, -1) {
 		read[string(m[1])] = true
 	}
@@ -97,11 +97,11 @@ func TestVariablesOfTheSwitchesAreGenerated(t *testing.T) {
 			source += name + ` = named("` + name + `")` + "\n"
 		}
 	}
-	want, path := must.Get(format.Source([]byte(source+")\n"))), filepath.Join(root, "engine/disabledrules/rules_broken.go")
+	want, path := must.Get(format.Source([]byte(source+")\n"))), filepath.Join(root, "internal/disabledrules/rules_broken.go")
 	if os.Getenv("MILLRACE_UPDATE") != "" {
 		must.OK(t, os.WriteFile(path, want, 0o644))
 	}
 	if !bytes.Equal(must.Get(os.ReadFile(path)), want) {
-		t.Error("engine/disabledrules/rules_broken.go does not match rules.go: run make generate")
+		t.Error("internal/disabledrules/rules_broken.go does not match rules.go: run make generate")
 	}
 }

@@ -30,7 +30,7 @@ func unsafeKerberos(imports []string, text string) string {
 func TestTheAcceptorOfGokrb5IsNotUsed(t *testing.T) {
 	checked := 0
 	for _, f := range goFiles(t) {
-		if strings.HasSuffix(f.path, "_test.go") || !within(f.folder, "broker/auth/kerberos") { // no other folder may import it
+		if strings.HasSuffix(f.path, "_test.go") || !within(f.folder, "broker/security/auth/kerberos") { // no other folder may import it
 			continue
 		}
 		checked++

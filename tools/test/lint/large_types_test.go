@@ -20,12 +20,12 @@ const fieldLimit = 40
 // largeTypes has the fields of each large struct. These numbers may only fall: new state gets a type of its own.
 var largeTypes = map[string]int{
 	"broker.Broker":             64,
-	"broker/mirror/copier.part": 61,
+	"broker/mirror/copier.part": 60,
 	"broker/replica.Partition":  42,
 	"broker/replica.Set":        44,
 	"engine.Engine":             47,
 	"engine.Log":                54,
-	"netpoll.Conn":              50,
+	"netpoll.Conn":              49,
 	"netpoll.Loop":              55,
 	"perf/suite.plan":           50,
 	"perf/suite.workload":       47,

@@ -8,166 +8,162 @@ import (
 
 const module = "millrace"
 
+// brokerFolders are the folders of broker from top to bottom. A package may import from its own folder, and from those after it.
+var brokerFolders = []string{"sim", "api", "mirror", "tier", "monitor", "coordinator", "request", "cluster", "config", "security", "replica", "protocol"}
+
 // layers says which of our folders a folder may import. A folder without a row takes the row of its parent.
 // Downwards only: tools and perf -> broker -> engine, netpoll, raft, three foundations that do not know each
 // other. A subpackage never imports its parent unless its row says so.
 var layers = map[string][]string{
-	"tools": {"tools", "broker", "engine", "netpoll", "raft"},
-	"perf":  {"tools", "broker", "engine", "netpoll", "raft"},
+	"tools": {"tools", "internal", "broker", "engine", "netpoll", "raft"},
+	"perf":  {"perf", "tools", "internal", "broker", "engine", "netpoll", "raft"},
 
 	"broker": {"broker", "engine", "netpoll", "raft"},
 	// The parts of the shell. None of them imports package broker.
-	"broker/audit":        {"broker/auth", "broker/config", "broker/logging", "broker/mirror/api", "broker/printable"},
-	"broker/request":      {"broker/acl", "broker/audit", "broker/auth", "broker/config", "broker/logging", "broker/quota", "broker/replica", "engine", "raft"},
-	"broker/topicname":    {"broker/request"},
-	"broker/view":         {"broker/config", "broker/membership", "broker/replica", "broker/request", "raft"},
-	"broker/producerid":   {"broker/request", "broker/view", "raft"},
-	"broker/certwatch":    {"broker/certs", "broker/membership"},
-	"broker/listener":     {"broker/audit", "broker/auth", "broker/certs", "broker/certwatch", "broker/config", "broker/delegation", "broker/logging", "broker/request", "netpoll", "raft"},
-	"broker/adminapi":     {"broker/acl", "broker/audit", "broker/auth", "broker/balance", "broker/clients", "broker/config", "broker/logging", "broker/membership", "broker/producers", "broker/quota", "broker/request", "broker/topicname", "broker/view", "engine/dirs", "raft"},
-	"broker/delegation":   {"broker/acl", "broker/auth", "broker/config", "broker/logging", "broker/request", "broker/view", "raft"},
-	"broker/partitionapi": {"broker/acl", "broker/config", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
-	"broker/logdirs":      {"broker/replica", "broker/request", "engine", "raft"},
-	"broker/route":        {"broker/coordinator", "broker/group", "broker/replica", "broker/request", "broker/share", "broker/topicname", "broker/txn", "broker/wire", "engine", "raft"},
-	"broker/coordinatorapi": {
-		"broker/acl", "broker/adminapi", "broker/config", "broker/coordinator", "broker/group", "broker/logging", "broker/mirror/api", "broker/pattern", "broker/peercall", "broker/printable", "broker/producerid",
-		"broker/recordlog", "broker/replica", "broker/request", "broker/route", "broker/topicname", "broker/txn", "broker/view", "engine", "raft",
+	"broker/request/audit":     {"broker/security/auth", "broker/config", "broker/protocol/mirrorapi"},
+	"broker/request":           {"broker/security/acl", "broker/request/audit", "broker/security/auth", "broker/config", "broker/security/quota", "broker/replica", "engine", "raft"},
+	"broker/request/topicname": {"broker/config", "broker/request"},
+	"broker/request/view":      {"broker/config", "broker/cluster/membership", "broker/replica", "broker/request", "raft"},
+	"broker/api/producerid":    {"broker/request", "broker/request/view", "raft"},
+	"broker/cluster/certwatch": {"broker/security/certs", "broker/cluster/membership"},
+	"broker/api/listener":      {"broker/request/audit", "broker/security/auth", "broker/security/certs", "broker/cluster/certwatch", "broker/config", "broker/api/delegation", "broker/request", "netpoll", "raft"},
+	"broker/api/adminapi":      {"broker/security/acl", "broker/request/audit", "broker/security/auth", "broker/cluster/balance", "broker/monitor/clients", "broker/config", "broker/cluster/membership", "broker/monitor/producers", "broker/security/quota", "broker/request", "broker/request/topicname", "broker/request/view", "engine/dirs", "raft"},
+	"broker/api/delegation":    {"broker/security/acl", "broker/security/auth", "broker/config", "broker/request", "broker/request/view", "raft"},
+	"broker/api/partitionapi":  {"broker/security/acl", "broker/config", "broker/replica", "broker/request", "broker/request/topicname", "broker/request/view", "engine", "raft"},
+	"broker/api/logdirs":       {"broker/replica", "broker/request", "engine", "raft"},
+	"broker/api/route":         {"broker/coordinator", "broker/coordinator/group", "broker/replica", "broker/request", "broker/coordinator/share", "broker/request/topicname", "broker/coordinator/txn", "broker/protocol/wire", "engine", "raft"},
+	"broker/api/coordinatorapi": {
+		"broker/security/acl", "broker/api/adminapi", "broker/config", "broker/coordinator", "broker/coordinator/group", "broker/protocol/mirrorapi", "broker/cluster/peercall", "broker/api/producerid",
+		"broker/coordinator/recordlog", "broker/replica", "broker/request", "broker/api/route", "broker/request/topicname", "broker/coordinator/txn", "broker/request/view", "engine", "raft",
 	},
 
 	// The errors for batches behind a refused one.
-	"broker/internal/inflight":  {"engine/batch"},
-	"broker/internal/livekeys":  {"engine/batch"},
-	"broker/internal/admission": {"engine"},
-	"broker/internal/compare":   {"broker/replica", "engine", "raft"},
-	"broker/internal/handover":  {"broker/replica", "engine/dirs", "raft"},
-	"broker/internal/quorum":    {"raft"},
-	"broker/internal/slowparts": {"broker/pace", "broker/replica", "engine"},
-	"broker/pace":               {},
-	"broker/internal/retreat":   {"broker/internal/slowparts", "broker/pace", "broker/replica", "broker/replication", "engine", "raft"},
-	"broker/internal/roles":     {"broker/replica", "engine/dirs", "raft"},
+	"broker/api/inflight":      {"engine/batch"},
+	"broker/cluster/livekeys":  {"engine/batch"},
+	"broker/replica/admission": {"engine"},
+	"broker/cluster/compare":   {"broker/replica", "engine", "raft"},
+	"broker/cluster/handover":  {"broker/replica", "engine/dirs", "raft"},
+	"broker/cluster/quorum":    {"raft"},
+	"broker/cluster/slowparts": {"broker/cluster/pace", "broker/replica", "engine"},
+	"broker/cluster/pace":      {},
+	"broker/cluster/retreat":   {"broker/cluster/slowparts", "broker/cluster/pace", "broker/replica", "broker/replica/replication", "engine", "raft"},
+	"broker/cluster/roles":     {"broker/replica", "engine/dirs", "raft"},
 	// The state of this broker's partitions.
 	"broker/replica": {"broker/replica/internal", "engine", "raft"},
 	// What a leader knows about its followers: no log, no lock and no clock.
 	"broker/replica/internal/progress": {"raft"},
 	// The streams between replicas: partitions, their logs, and the cluster port.
-	"broker/replication": {"broker/internal/admission", "broker/replica", "engine", "netpoll", "raft/transport", "raft/varint"},
+	"broker/replica/replication": {"broker/replica/admission", "broker/replica", "engine", "netpoll", "raft/transport"},
 	// A node's side of the controller's moves.
-	"broker/internal/copyrate":  {"broker/config", "raft"},
-	"broker/internal/inventory": {"broker/replica", "engine/dirs", "raft"},
+	"broker/cluster/copyrate":  {"broker/config", "raft"},
+	"broker/cluster/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/membership": {"broker/internal/admission", "broker/balance", "broker/config", "broker/internal/compare", "broker/internal/handover", "broker/internal/quorum", "broker/internal/retreat", "broker/internal/roles", "broker/internal/slowparts", "broker/logging", "broker/pace", "broker/replica", "broker/replication", "broker/topicname", "engine", "raft"},
-	"broker/balance":    {"broker/config", "broker/internal/copyrate", "broker/internal/inventory", "broker/logging", "broker/replica", "engine/dirs", "raft"},
-	"broker/logging":    {},
-	"broker/errcode":    {},
+	"broker/cluster/membership": {"broker/replica/admission", "broker/cluster/balance", "broker/config", "broker/cluster/compare", "broker/cluster/handover", "broker/cluster/quorum", "broker/cluster/retreat", "broker/cluster/roles", "broker/cluster/slowparts", "broker/cluster/pace", "broker/replica", "broker/replica/replication", "engine", "raft"},
+	"broker/cluster/balance":    {"broker/config", "broker/cluster/copyrate", "broker/cluster/inventory", "broker/replica", "engine/dirs", "raft"},
+	"broker/protocol/errcode":   {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.
-	"broker/lag":      {"engine/batch"},
-	"broker/health":   {"broker/internal/quorum", "broker/membership", "broker/pace", "engine/dirs", "raft"},
-	"broker/overview": {"broker/clients", "broker/config", "broker/group", "broker/lag", "broker/membership", "broker/producers", "broker/recordlog", "broker/replica", "broker/topicname", "engine", "raft"},
+	"broker/monitor/lag":      {"engine/batch"},
+	"broker/monitor/health":   {"broker/cluster/quorum", "broker/cluster/membership", "broker/cluster/pace", "engine/dirs", "raft"},
+	"broker/monitor/overview": {"broker/monitor/clients", "broker/config", "broker/coordinator/group", "broker/monitor/lag", "broker/cluster/membership", "broker/monitor/producers", "broker/coordinator/recordlog", "broker/replica", "broker/request/topicname", "engine", "raft"},
 	// What producers send, and what they should change.
-	"broker/clients":   {"broker/auth", "broker/internal/tagged", "broker/logging", "broker/printable"},
-	"broker/producers": {"broker/internal/tagged", "broker/pace", "broker/replica", "engine", "netpoll"},
+	"broker/monitor/clients":   {"broker/security/auth", "broker/protocol/tagged"},
+	"broker/monitor/producers": {"broker/protocol/tagged", "broker/cluster/pace", "broker/replica", "engine", "netpoll"},
 	// The checks of produced batches, and their order.
-	"broker/internal/heal":  {"broker/internal/livekeys", "broker/membership", "broker/replica", "engine", "raft"},
-	"broker/internal/check": {"broker/quota", "broker/replica", "broker/request", "broker/wire", "engine/batch"},
+	"broker/cluster/heal": {"broker/cluster/livekeys", "broker/cluster/membership", "broker/replica", "engine", "raft"},
+	"broker/api/check":    {"broker/security/quota", "broker/replica", "broker/request", "broker/protocol/wire", "engine/batch"},
 	// Produce.
-	"broker/internal/produce": {"broker/internal/admission", "broker/clients", "broker/internal/check", "broker/internal/inflight", "broker/mirror", "broker/producers", "broker/quota", "broker/replica", "broker/request", "broker/route", "broker/txn", "broker/view", "broker/wire", "engine", "netpoll"},
+	"broker/api/produce": {"broker/replica/admission", "broker/monitor/clients", "broker/api/check", "broker/api/inflight", "broker/mirror", "broker/monitor/producers", "broker/security/quota", "broker/replica", "broker/request", "broker/api/route", "broker/coordinator/txn", "broker/request/view", "broker/protocol/wire", "engine", "netpoll"},
 	// Fetch and its sessions.
-	"broker/internal/fetch": {"broker/clients", "broker/acl", "broker/config", "broker/logging", "broker/quota", "broker/replica", "broker/request", "broker/tier/remote", "broker/view", "broker/wire", "engine", "netpoll"},
+	"broker/api/fetch": {"broker/monitor/clients", "broker/security/acl", "broker/config", "broker/security/quota", "broker/replica", "broker/request", "broker/tier/remote", "broker/request/view", "broker/protocol/wire", "engine", "netpoll"},
 	// Private tagged fields in Kafka's requests.
-	"broker/internal/tagged": {},
+	"broker/protocol/tagged": {},
 	// When a node may stop.
-	"broker/stopturn": {"raft"},
+	"broker/cluster/stopturn": {"raft"},
 	// Questions to other brokers; the cluster port is passed in.
-	"broker/peercall": {},
+	"broker/cluster/peercall": {},
 	// What runs a state machine over a log, and the log of a real partition: the first does no I/O.
-	"broker/coordinator": {},
-	"broker/recordlog":   {"broker/coordinator", "broker/replica", "engine"},
+	"broker/coordinator":           {},
+	"broker/coordinator/recordlog": {"broker/coordinator", "broker/replica", "engine"},
 	// Decisions in, records and answers out: no I/O below them.
-	"broker/group":             {"broker/coordinator", "broker/group", "broker/printable", "broker/wire", "engine/batch"},
-	"broker/group/record":      {"broker/coordinator", "broker/group/topology", "broker/wire"},
-	"broker/group/assign":      {"broker/group/record"},
-	"broker/group/topology":    {},
-	"broker/group/tasks":       {},
-	"broker/group/topicset":    {},
-	"broker/group/consumer":    {"broker/coordinator", "broker/group/assign", "broker/group/record", "broker/group/topicset", "broker/pattern"},
-	"broker/txn":               {"broker/coordinator", "broker/printable", "broker/txn", "broker/wire"},
-	"broker/acl":               {"raft"}, // the rules' own form
-	"broker/auth":              {"broker/auth", "broker/textfile"},
-	"broker/textfile":          {},
-	"broker/quota":             {"broker/quota"},
-	"broker/pattern":           {},
-	"broker/printable":         {},
-	"broker/internal/promtext": {},
+	"broker/coordinator/group":          {"broker/coordinator", "broker/coordinator/group", "broker/protocol/wire", "engine/batch"},
+	"broker/coordinator/group/record":   {"broker/coordinator", "broker/coordinator/group/topology", "broker/protocol/wire"},
+	"broker/coordinator/group/assign":   {"broker/coordinator/group/record"},
+	"broker/coordinator/group/topology": {},
+	"broker/coordinator/group/tasks":    {},
+	"broker/coordinator/group/topicset": {},
+	"broker/coordinator/group/consumer": {"broker/coordinator", "broker/coordinator/group/assign", "broker/coordinator/group/record", "broker/coordinator/group/topicset"},
+	"broker/coordinator/txn":            {"broker/coordinator", "broker/coordinator/txn", "broker/protocol/wire"},
+	"broker/security/acl":               {"raft"}, // the rules' own form
+	"broker/security/auth":              {"broker/security/auth"},
+	"broker/security/quota":             {"broker/security/quota"},
 
-	"broker/internal/deletionlog": {"broker/logging", "engine"},
-	"broker/certs":                {},
-	"broker/clientconfig":         {"broker/auth", "broker/certs", "broker/config"},
-	"broker/mirror/source":        {"broker/clientconfig", "broker/mirror/api"},
-	"broker/mirror/legacy":        {"engine/batch"},
-	"broker/config":               {"broker/auth", "broker/textfile", "engine"}, // it checks what auth parses, and fills engine.LogConfig
-	"broker/wire":                 {"engine/batch"},
+	"broker/monitor/deletionlog": {"engine"},
+	"broker/security/certs":      {},
+	"broker/config/clientconfig": {"broker/security/auth", "broker/security/certs", "broker/config"},
+	"broker/mirror/source":       {"broker/config/clientconfig", "broker/protocol/mirrorapi"},
+	"broker/mirror/legacy":       {"engine/batch"},
+	"broker/config":              {"broker/security/auth", "engine"}, // it checks what auth parses, and fills engine.LogConfig
+	"broker/protocol/wire":       {"engine/batch"},
 	// Who has which record of a share group.
-	"broker/share": {},
+	"broker/coordinator/share": {},
 	// The leaders of partitions, as share groups need them.
-	"broker/share/delivery":   {"broker/config", "broker/group/record", "broker/group/share", "broker/recordlog", "broker/replica", "broker/share", "engine"},
-	"broker/share/deadletter": {"broker/config", "broker/logging", "broker/recordlog", "broker/replica", "broker/request", "broker/share", "broker/view", "broker/wire", "engine", "raft"},
+	"broker/coordinator/share/delivery":   {"broker/config", "broker/coordinator/group/record", "broker/coordinator/group/share", "broker/coordinator/recordlog", "broker/replica", "broker/coordinator/share", "engine"},
+	"broker/coordinator/share/deadletter": {"broker/config", "broker/coordinator/recordlog", "broker/replica", "broker/request", "broker/coordinator/share", "broker/request/view", "broker/protocol/wire", "engine", "raft"},
 	// Copies of another cluster's topics.
-	"broker/mirror":        {"broker/acl", "broker/config", "broker/internal/livekeys", "broker/logging", "broker/mirror", "broker/replica", "broker/request", "broker/topicname", "broker/view", "engine", "raft"},
-	"broker/mirror/groups": {"broker/coordinator", "broker/group", "broker/mirror/api", "broker/mirror/ledger", "broker/mirror/link", "broker/request", "broker/topicname", "broker/txn", "raft"},
-	"broker/mirror/access": {"broker/acl", "broker/logging", "broker/mirror/api", "broker/mirror/ledger", "broker/mirror/link", "broker/quota", "broker/request", "raft"},
-	"broker/mirror/api":    {"broker/internal/tagged"},
-	"broker/mirror/link":   {"broker/mirror/api", "raft"},
-	"broker/mirror/ledger": {"broker/mirror/api", "broker/mirror/link", "raft"},
+	"broker/mirror":             {"broker/protocol/mirrorapi", "broker/security/acl", "broker/config", "broker/cluster/livekeys", "broker/mirror", "broker/replica", "broker/request", "broker/request/topicname", "broker/request/view", "engine", "raft"},
+	"broker/mirror/groups":      {"broker/coordinator", "broker/coordinator/group", "broker/protocol/mirrorapi", "broker/mirror/ledger", "broker/mirror/link", "broker/request", "broker/request/topicname", "broker/coordinator/txn", "raft"},
+	"broker/mirror/access":      {"broker/security/acl", "broker/protocol/mirrorapi", "broker/mirror/ledger", "broker/mirror/link", "broker/security/quota", "broker/request", "raft"},
+	"broker/protocol/mirrorapi": {"broker/protocol/tagged"},
+	"broker/mirror/link":        {"broker/protocol/mirrorapi", "raft"},
+	"broker/mirror/ledger":      {"broker/protocol/mirrorapi", "broker/mirror/link", "raft"},
 	// Objects in a store, and what reads them.
-	"broker/tier":        {"broker/config", "broker/logging", "broker/membership", "broker/replica", "broker/tier", "engine", "raft"},
+	"broker/tier":        {"broker/config", "broker/cluster/membership", "broker/replica", "broker/tier", "engine", "raft"},
 	"broker/tier/store":  {"broker/tier/store"},
 	"broker/tier/s3":     {"broker/tier/store"},
-	"broker/tier/object": {"broker/tier/store", "engine/batch", "engine/index", "raft/varint"},
+	"broker/tier/object": {"broker/tier/store", "engine/batch", "engine/index"},
 	"broker/tier/check":  {"broker/tier/object", "broker/tier/store"},
 	"broker/tier/cache":  {"broker/tier/object", "engine"},
 	"broker/tier/reader": {"broker/tier/cache", "broker/tier/object", "broker/tier/store", "engine"},
 	"broker/tier/remote": {"broker/replica", "broker/tier/object", "broker/tier/reader", "engine"},
 	// What clients push.
-	"broker/telemetry": {"engine/batch"},
+	"broker/monitor/telemetry": {"engine/batch"},
 
-	"engine":               {"engine/internal", "engine/batch", "engine/capacity", "engine/compact", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer", "engine/segments", "engine/window"},
-	"engine/compact":       {"engine/batch", "engine/disk", "engine/format", "engine/index", "engine/segments", "engine/window"},
-	"engine/segments":      {"engine/internal/gate", "engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/producer", "engine/window"},
-	"engine/internal/gate": {"engine/capacity"},
-	"engine/capacity":      {},
-	"engine/window":        {},
-	"engine/dirs":          {"engine"},
-	"engine/numa":          {},
-	"engine/offline":       {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/producer"},
-	"engine/format":        {"engine/batch", "engine/disk", "engine/epoch", "engine/index", "engine/producer"},
-	"engine/batch":         {},
-	"engine/index":         {},
-	"engine/epoch":         {},
-	"engine/producer":      {"engine/batch", "engine/index"},
-	"engine/disk":          {"engine/internal/gate", "engine/disk"},
+	"engine":                   {"engine/internal", "engine/batch", "engine/capacity", "engine/internal/compact", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/numa", "engine/producer", "engine/internal/segments", "engine/internal/window"},
+	"engine/internal/compact":  {"engine/batch", "engine/disk", "engine/format", "engine/index", "engine/internal/segments", "engine/internal/window"},
+	"engine/internal/segments": {"engine/internal/gate", "engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/index", "engine/producer", "engine/internal/window"},
+	"engine/internal/gate":     {"engine/capacity"},
+	"engine/capacity":          {},
+	"engine/internal/window":   {},
+	"engine/dirs":              {"engine"},
+	"engine/numa":              {},
+	"engine/offline":           {"engine/batch", "engine/disk", "engine/epoch", "engine/format", "engine/producer"},
+	"engine/format":            {"engine/batch", "engine/disk", "engine/epoch", "engine/index", "engine/producer"},
+	"engine/batch":             {},
+	"engine/index":             {},
+	"engine/epoch":             {},
+	"engine/producer":          {"engine/batch", "engine/index"},
+	"engine/disk":              {"engine/internal/gate", "engine/disk"},
 
 	"engine/internal/tune":       {},
 	"engine/internal/wakeup":     {},
-	"engine/internal/checkpoint": {"engine/disk", "engine/format", "engine/internal/renew", "engine/window"},
+	"engine/internal/checkpoint": {"engine/disk", "engine/format", "engine/internal/renew", "engine/internal/window"},
 	"engine/internal/renew":      {"engine/disk", "engine/format"},
 	"engine/internal/ring":       {"engine/batch", "engine/disk"},
-	"engine/internal/wal":        {"engine/disk", "engine/format", "engine/internal/gate", "engine/window"},
+	"engine/internal/wal":        {"engine/disk", "engine/format", "engine/internal/gate", "engine/internal/window"},
 
 	"netpoll": {"netpoll"},
 
 	// Mechanisms that several foundations need.
-	"internal": {},
-
-	"engine/disabledrules": {},
-	"engine/cadence":       {},
+	"internal": {"internal"},
+	// The helpers of tests drive all layers.
+	"internal/testkit": {"internal", "tools", "broker", "engine", "netpoll", "raft"},
 
 	"raft/internal/closeddir": {},
 
 	"raft":                 {"raft", "engine/disk"},
 	"raft/calls":           {"raft/transport"},
 	"raft/logdb":           {"engine/disk"},
-	"raft/transport":       {"raft/transport", "raft/varint"},
-	"raft/varint":          {},
+	"raft/transport":       {"raft/transport"},
 	"raft/controller":      {"raft", "raft/transport"},
 	"raft/controller/plan": {"raft"},
 	"raft/simraft":         {"raft"}, // for tests
@@ -179,21 +175,21 @@ var foreign = map[string][]string{
 	"github.com/lni/vfs":              {"raft"},
 	"github.com/pawelgaczynski":       {"engine/disk"},
 	"golang.org/x/sys/unix":           {"engine", "netpoll", "raft/controller", "raft/transport", "tools", "perf"},
-	"github.com/spf13":                {"tools"},
+	"github.com/spf13":                {"tools", "perf"},
 	"github.com/HdrHistogram":         {"tools", "perf"},
 	"github.com/twmb/franz-go/pkg/k":  {"broker", "tools", "perf"},
 	"github.com/VictoriaMetrics":      {"broker", "tools"},
-	"github.com/hanwen/go-fuse":       {"tools"},
+	"github.com/hanwen/go-fuse":       {"tools", "perf"},
 	"github.com/klauspost/compress":   {"engine/batch", "tools"},
 	"github.com/pierrec/lz4":          {"engine/batch", "tools"},
 	"github.com/klauspost/crc32":      {"engine", "raft", "broker", "tools"},
-	"github.com/go-jose/go-jose":      {"broker/auth"},
-	"github.com/jcmturner":            {"broker/auth/kerberos"},
-	"net/http":                        {"tools", "perf", "broker/auth/jwks", "broker/clientconfig", "broker/tier/s3"},
+	"github.com/go-jose/go-jose":      {"broker/security/auth"},
+	"github.com/jcmturner":            {"broker/security/auth/kerberos"},
+	"net/http":                        {"tools", "perf", "broker/security/auth/jwks", "broker/config/clientconfig", "broker/tier/s3"},
 	"github.com/aws":                  {"broker/tier/s3"},
 	"github.com/johannesboyne":        {"tools"},
 	"testing":                         {"tools", "netpoll"},
-	"github.com/twmb/franz-go/pkg/kg": {"tools", "perf", "broker/clientconfig", "broker/mirror/source"},
+	"github.com/twmb/franz-go/pkg/kg": {"tools", "perf", "broker/config/clientconfig", "broker/mirror/source"},
 }
 
 func TestImportsOnlyPointDownwards(t *testing.T) {
@@ -216,6 +212,14 @@ func TestImportsOnlyPointDownwards(t *testing.T) {
 	}
 }
 
+func TestEveryFolderOfTheBrokerHasItsPlace(t *testing.T) {
+	for _, f := range goFiles(t) {
+		if strings.HasPrefix(f.folder, "broker/") && brokerRank(f.folder) < 0 && !strings.HasSuffix(f.path, "_test.go") {
+			t.Errorf("%s is in none of the folders %v", f.path, brokerFolders)
+		}
+	}
+}
+
 // TestLayerRuleCatches keeps the rule itself honest: a rule that never fires is no rule.
 func TestLayerRuleCatches(t *testing.T) {
 	for _, c := range []struct {
@@ -230,12 +234,15 @@ func TestLayerRuleCatches(t *testing.T) {
 		{"engine", module + "/engine/offline", false},
 		{"engine/disk/uring", module + "/engine/disk", true},
 		{"engine/disk/uring", module + "/engine", false},
-		{"broker", module + "/tools/lint", false},
-		{"broker/group", module + "/engine", false},
-		{"broker/group", module + "/broker/errcode", true},
-		{"broker/adminapi", module + "/broker", false},
-		{"broker/adminapi", module + "/broker/coordinatorapi", false},
-		{"broker/coordinatorapi", module + "/netpoll", false},
+		{"broker", module + "/tools/test/lint", false},
+		{"broker/coordinator/group", module + "/engine", false},
+		{"broker/coordinator/group", module + "/broker/protocol/errcode", true},
+		{"broker/api/adminapi", module + "/broker", false},
+		{"broker/api/adminapi", module + "/broker/api/coordinatorapi", false},
+		{"broker/api/coordinatorapi", module + "/netpoll", false},
+		{"broker/config", module + "/broker/request", false},
+		{"broker/security/acl", module + "/broker/config", false},
+		{"broker", module + "/internal/testkit/must", false},
 		{"broker", module + "/raft", true},
 		{"raft", module + "/engine/disk", true},
 		{"raft", module + "/engine", false},
@@ -253,8 +260,8 @@ func TestLayerRuleCatches(t *testing.T) {
 		{"engine", "fmt", true},
 		{"raft/transport", module + "/internal/dial", true},
 		{"internal/dial", module + "/engine", false},
-		{"engine/format", module + "/engine/disabledrules", true},
-		{"engine/disabledrules", module + "/engine", false},
+		{"engine/format", module + "/internal/disabledrules", true},
+		{"internal/disabledrules", module + "/engine", false},
 	} {
 		if why := forbidden(c.folder, c.imported); (why == "") != c.allowed {
 			t.Errorf("%s -> %s: allowed is %t, want %t (%s)", c.folder, c.imported, why == "", c.allowed, why)
@@ -267,24 +274,24 @@ func forbidden(folder, imported string) string {
 	if ours, ok := strings.CutPrefix(imported, module+"/"); ok {
 		row, allowed := rowOf(folder)
 		if row == "" {
-			return "the folder has no row in tools/lint: say what it may import"
+			return "the folder has no row in tools/test/lint: say what it may import"
 		}
-		if ours == "engine/disabledrules" {
-			return "" // every layer may have negative controls
+		if from, to := brokerRank(folder), brokerRank(ours); within(ours, "broker") && within(folder, "broker") && to < from {
+			return "the folders of broker import each other only in this order: " + strings.Join(brokerFolders, ", ")
 		}
-		if ours == "engine/cadence" {
-			return "" // the periodic checks of all layers wake together
-		}
-		if within(ours, "internal") && !within(folder, "internal") {
+		if within(ours, "internal") && !within(ours, "internal/testkit") && !within(folder, "internal") {
 			return "" // every layer may use the shared mechanisms
 		}
-		if (ours == "broker/errcode" || ours == "broker/internal/promtext") && within(folder, "broker") {
-			return "" // every part of the broker may name Kafka's error codes, and write metrics
+		if ours == "broker/protocol/errcode" && within(folder, "broker") {
+			return "" // every part of the broker may name Kafka's error codes
 		}
 		if ours == folder || slices.ContainsFunc(allowed, func(a string) bool { return within(ours, a) }) && !parent(row, folder, ours) {
 			return ""
 		}
 		return row + " may import only " + strings.Join(allowed, ", ")
+	}
+	if within(folder, "internal/testkit") {
+		folder = "tools"
 	}
 	prefix := ""
 	for p := range foreign {
@@ -296,6 +303,11 @@ func forbidden(folder, imported string) string {
 		return ""
 	}
 	return prefix + " belongs to " + strings.Join(foreign[prefix], ", ")
+}
+
+// brokerRank returns the place of a package's folder in brokerFolders. The shell has -1.
+func brokerRank(pkg string) int {
+	return slices.IndexFunc(brokerFolders, func(name string) bool { return within(pkg, "broker/"+name) })
 }
 
 // parent says that ours is a folder above folder in the same layer, which a subpackage may not import.

@@ -15,11 +15,11 @@ import (
 
 func TestTestsUseTheSharedHelpersAndFixedSeeds(t *testing.T) {
 	files := goFiles(t)
-	for _, nested := range []string{"tools/compat", "tools/dist"} {
+	for _, nested := range []string{"tools/test/compat", "tools/dist"} {
 		files = append(files, goFilesOf(t, filepath.Join(root, nested))...)
 	}
 	for _, f := range files {
-		if !strings.HasSuffix(f.path, "_test.go") && f.folder != "tools/testkit/testcluster" || f.folder == "tools/testkit/testseed" {
+		if !strings.HasSuffix(f.path, "_test.go") && f.folder != "internal/testkit/testcluster" || f.folder == "internal/testkit/testseed" {
 			continue
 		}
 		for _, complaint := range testComplaints(t, f.path, f.text) {
@@ -30,10 +30,10 @@ func TestTestsUseTheSharedHelpersAndFixedSeeds(t *testing.T) {
 
 func TestRulesForTestsCatch(t *testing.T) {
 	for code, want := range map[string]string{
-		`func eventually(t *testing.T) {}`:                                     "tools/testkit/eventually",
-		`func must(t *testing.T, err error) {}`:                                "tools/testkit/must",
-		`func (n *node) must(err error) {}`:                                    "tools/testkit/must",
-		`func f() { must := func(err error) {} }`:                              "tools/testkit/must",
+		`func eventually(t *testing.T) {}`:                                     "internal/testkit/eventually",
+		`func must(t *testing.T, err error) {}`:                                "internal/testkit/must",
+		`func (n *node) must(err error) {}`:                                    "internal/testkit/must",
+		`func f() { must := func(err error) {} }`:                              "internal/testkit/must",
 		`func f() { seed := uint64(time.Now().UnixNano()) }`:                   "clock",
 		`func f() { o.seed = time.Now().Unix() }`:                              "clock",
 		`var r = rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1))`:      "clock",
@@ -56,7 +56,7 @@ var (
 	mathRandPaths = []string{`"math/rand"`, `"math/rand/v2"`}
 )
 
-// testComplaints returns what a test file does instead of using tools/testkit/eventually, tools/testkit/must and tools/testkit/testseed.
+// testComplaints returns what a test file does instead of using internal/testkit/eventually, internal/testkit/must and internal/testkit/testseed.
 func testComplaints(t *testing.T, path, text string) (complaints []string) {
 	t.Helper()
 	positions := token.NewFileSet()
@@ -75,7 +75,7 @@ func testComplaints(t *testing.T, path, text string) (complaints []string) {
 
 // complaintAbout judges one node. mathRand says that the name rand is not crypto/rand in its file.
 func complaintAbout(n ast.Node, mathRand bool) string {
-	const fromClock = "a seed from the clock cannot be replayed: use tools/testkit/testseed"
+	const fromClock = "a seed from the clock cannot be replayed: use internal/testkit/testseed"
 	switch n := n.(type) {
 	case *ast.FuncDecl:
 		if n.Recv == nil || n.Type.Results == nil { // a method with results does more than these helpers
@@ -106,7 +106,7 @@ func complaintAbout(n ast.Node, mathRand bool) string {
 
 func privateHelper(name string) string {
 	if name == "must" || name == "eventually" {
-		return "use tools/testkit/" + name
+		return "use internal/testkit/" + name
 	}
 	return ""
 }

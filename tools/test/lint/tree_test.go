@@ -12,7 +12,7 @@ import (
 )
 
 // root is the module's folder, seen from this package.
-const root = "../.."
+const root = "../../.."
 
 // goFile is one source file of the module.
 type goFile struct {

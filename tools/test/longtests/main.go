@@ -1,7 +1,7 @@
 // Longtests prints the arguments with which go test runs the tests that -short skips or shortens: a -run flag, and the
 // directories that have such tests. make check uses it, so that it does not repeat the tests that make test has run in full.
 //
-//	go test $(go run ./tools/longtests DIRECTORY...)
+//	go test $(go run ./tools/test/longtests DIRECTORY...)
 //
 // A test counts if it refers to testing.Short, directly or through other declarations of its directory. Declarations are
 // matched by name only, which may select too many tests but never too few.

@@ -17,7 +17,7 @@ import (
 
 // blocks returns the commands of a page, or of the section whose heading ends with a text.
 func blocks(page, heading string) (all []string) {
-	text := string(must.Get(os.ReadFile("../../docs/" + page)))
+	text := string(must.Get(os.ReadFile("../../../docs/" + page)))
 	if heading != "" {
 		_, text, _ = strings.Cut(text, "# "+heading+"\n")
 		text, _, _ = strings.Cut(text, "\n#")

@@ -1,7 +1,7 @@
 // Testreport prints the output of go test -json as go test without -v would, and adds the lines that say SKIPPED. Without -v, go test
 // hides those, and the summary would not show what a machine has left untested.
 //
-//	go test -json PACKAGE... | go run ./tools/testreport
+//	go test -json PACKAGE... | go run ./tools/test/testreport
 package main
 
 import (

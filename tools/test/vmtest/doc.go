@@ -2,7 +2,7 @@
 //
 //	vmtest/debian  kernels, BusyBox, a root file system
 //	      |
-//	vmtest/qemu    a machine without a network device  <-- disks: image files, or tools/testkit/powercut
+//	vmtest/qemu    a machine without a network device  <-- disks: image files, or internal/testkit/powercut
 //	      |
 //	vmtest/guest   serves vmtest/agent: runs the broker, produces, verifies  <-- calls of the scenarios
 //

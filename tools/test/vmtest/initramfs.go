@@ -69,7 +69,7 @@ func (m machine) modules() []string {
 // programs returns the host's files for guestFiles, by their names there.
 func (r *run) programs(ctx context.Context, m machine) (_ map[string]string, err error) {
 	arch, files := m.kernel.arch, map[string]string{"millrace": r.binary}
-	if files["guest"], err = r.build(ctx, "./tools/vmtest/guest", arch); err != nil {
+	if files["guest"], err = r.build(ctx, "./tools/test/vmtest/guest", arch); err != nil {
 		return nil, err
 	}
 	if arch != runtime.GOARCH {

@@ -32,7 +32,7 @@ func TestSelectionOfScenarios(t *testing.T) {
 
 // Only the full run executes the manual's commands, so this test notices sooner if the page and the scenarios diverge.
 func TestTheManualHasTheCommandsThatTheServerRuns(t *testing.T) {
-	commands, err := setupCommands("../../" + manualPage)
+	commands, err := setupCommands("../../../" + manualPage)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@
 //	members, subscriptions, topics change ---> epoch ---> assignment, computed from all three
 //	leader of a partition: LoadState, SaveState ---> state of the group in the partition
 //
-// Only the partition's leader knows which member has acquired which record; see package broker/share.
+// Only the partition's leader knows which member has acquired which record; see package broker/coordinator/share.
 //
 // # State
 //

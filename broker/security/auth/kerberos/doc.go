@@ -11,7 +11,7 @@
 // The Acceptor needs only its keytab and never contacts the KDC. It accepts AES only. It ignores the PAC and the addresses
 // in a ticket, and a connection outlives its ticket, as in Kafka. All steps that compute run in auth.Step.Later.
 //
-// The module gokrb5 supplies messages, keytabs and ciphers. Its own acceptor is not safe, and tools/lint forbids it. Its
+// The module gokrb5 supplies messages, keytabs and ciphers. Its own acceptor is not safe, and tools/test/lint forbids it. Its
 // client refuses keytabs, ticket caches and paths of trust that kinit and Java take, so the files client_*.go talk to the
 // KDC. Its parsers can panic, so each caller here recovers. Its errors about keytabs contain the keys, so they are dropped.
 package kerberos

@@ -14,7 +14,7 @@ import (
 	"millrace/internal/testkit/must"
 )
 
-// recorded has the values that tools/compat/python/schema_records.py has written with confluent-kafka 2.16, and the responses of Karapace 6.2.
+// recorded has the values that tools/test/compat/python/schema_records.py has written with confluent-kafka 2.16, and the responses of Karapace 6.2.
 type recorded struct {
 	Responses map[string]source
 	Values    []struct {

@@ -12,7 +12,7 @@
 // On loopback, nodes can be killed, paused and restarted. With namespaces, which need root and ip(8), the connection
 // between any two nodes can be cut in each direction: a neighbour entry with an unused MAC address makes packets
 // disappear without an error for the sender, as a broken switch does. Packets that a node sends can be delayed or
-// dropped, and its link can be slow. With disks (tools/testkit/powercut: root, FUSE, loop devices), power can be cut, flushes can
+// dropped, and its link can be slow. With disks (internal/testkit/powercut: root, FUSE, loop devices), power can be cut, flushes can
 // be slow, fail or do nothing, and the disk can be full.
 //
 // A Node is not safe for concurrent use. Different nodes are independent.

@@ -19,7 +19,7 @@ import (
 )
 
 // foreign is a client with another library: a process that exchanges messages on stdin and stdout, see
-// tools/compat/rdkafkaload.
+// tools/test/compat/rdkafkaload.
 type foreign struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser

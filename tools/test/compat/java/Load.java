@@ -8,7 +8,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Load is an idempotent producer for tools/chaos, with the messages of rdkafkaload's producer. Its arguments are -b HOST:PORT. */
+/** Load is an idempotent producer for tools/test/chaos, with the messages of rdkafkaload's producer. Its arguments are -b HOST:PORT. */
 public class Load {
     public static void main(String[] args) throws Exception {
         Map<String, Object> config = Map.of("bootstrap.servers", args[1], "enable.idempotence", true, "delivery.timeout.ms", Integer.MAX_VALUE);

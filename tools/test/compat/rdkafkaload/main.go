@@ -1,6 +1,6 @@
 //go:build cgo
 
-// Command rdkafkaload is a client with librdkafka for programs that cannot link the library, such as tools/chaos. Its
+// Command rdkafkaload is a client with librdkafka for programs that cannot link the library, such as tools/test/chaos. Its
 // messages are JSON objects, one per line:
 //
 //	rdkafkaload -b HOST:PORT [-idempotent]      in   {"id":7,"topic":"t","partition":0,"value":"..."}

@@ -1,4 +1,4 @@
-// Command saramaload is an idempotent producer with sarama for tools/chaos. It exchanges the messages of rdkafkaload's producer,
+// Command saramaload is an idempotent producer with sarama for tools/test/chaos. It exchanges the messages of rdkafkaload's producer,
 // and never gives up a record.
 //
 //	saramaload -b HOST:PORT
