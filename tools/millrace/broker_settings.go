@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -25,7 +26,7 @@ func brokerSettings(ctx context.Context, r kmsg.Requestor, names ...string) (map
 }
 
 func settingsOf(ctx context.Context, r kmsg.Requestor, broker int32, names []string) (map[string]string, error) {
-	configs, err := brokerResource(broker).describe(ctx, r, names...)
+	configs, err := describeSettings(ctx, r, kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(broker)), names...)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/security/auth"
+	"github.com/spf13/cobra"
 )
 
 // Passwords with the signs of both notations come out as they went in. Java reads the file as Latin-1, so it is ASCII.
@@ -61,7 +62,7 @@ func TestClientFileForLibrdkafka(t *testing.T) {
 
 func TestUnwrittenClientFileIsAFailureThatKeepsThePassword(t *testing.T) {
 	var out, said strings.Builder
-	cmd := newRootCommand()
+	cmd := new(cobra.Command)
 	cmd.SetOut(&out)
 	cmd.SetErr(&said)
 	err := new(passwordChoice).deliver(cmd, "bob", "secret", []clientFile{{name: filepath.Join(t.TempDir(), "missing", "bob")}})

@@ -62,11 +62,11 @@ func brokerResource(id int32) resource {
 	return resource{kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id))}
 }
 
-// describe returns the named settings of r, or without names all of them.
-func (r resource) describe(ctx context.Context, client kmsg.Requestor, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+// describeSettings returns the named settings of a resource, or without names all of them.
+func describeSettings(ctx context.Context, client kmsg.Requestor, kind kmsg.ConfigResourceType, name string, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	request.IncludeSynonyms = true
-	request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: r.kind, ResourceName: r.name, ConfigNames: names}}
+	request.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: names}}
 	answer, err := request.RequestWith(ctx, client)
 	if err != nil {
 		return nil, err
@@ -215,4 +215,8 @@ func alter(cmd *cobra.Command, o *clientOptions, name string, dry bool, changes 
 		}
 		return nil
 	})
+}
+
+func (r resource) describe(ctx context.Context, client kmsg.Requestor, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	return describeSettings(ctx, client, r.kind, r.name, names...)
 }

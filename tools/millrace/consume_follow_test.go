@@ -11,6 +11,8 @@ import (
 
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/must"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // following is a consume that runs beside a test. It collects the records and the notices.
@@ -88,9 +90,9 @@ func TestOneLookThatMissesATopicDeletesNothing(t *testing.T) {
 
 func TestATopicThatIsDeletedDuringThePlanIsLeftOut(t *testing.T) {
 	t.Parallel()
-	s := newShell(t)
-	s.run("topic", "create", "a", "b", "-r", "1", "-p", "1")
-	client := must.Get(kgo.NewClient(kgo.SeedBrokers(s.seeds)))
+	brokers := must.Get(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a", "b")))
+	defer brokers.Close()
+	client := must.Get(kgo.NewClient(kgo.SeedBrokers(brokers.ListenAddrs()...)))
 	defer client.Close()
 	var notices strings.Builder
 	c := consumer{topics: []string{"a", "b", "gone"}, notices: &notices}
@@ -98,7 +100,7 @@ func TestATopicThatIsDeletedDuringThePlanIsLeftOut(t *testing.T) {
 		if !slices.Contains(c.topics, "b") {
 			return nil
 		}
-		s.run("topic", "delete", "b")
+		must.Get(kadm.NewClient(client).DeleteTopic(t.Context(), "b"))
 		return context.Canceled
 	})
 	if err != nil || !slices.Equal(c.topics, []string{"a"}) || strings.Count(notices.String(), "was deleted") != 2 {

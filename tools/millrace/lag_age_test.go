@@ -8,16 +8,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/monitor/lag"
+	"millrace/internal/testkit/testcluster"
 )
 
 func TestLagCoversAllPartitionsInRecordsAndInTime(t *testing.T) {
-	s := newRealShell(t)
-	s.run("topic", "create", "a", "-r", "1", "-p", "3")
-	c, err := kgo.NewClient(kgo.SeedBrokers(s.seeds), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	c, err := kgo.NewClient(kgo.SeedBrokers(b.Addr().String()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	testcluster.CreateTopic(t, c, "a", 3)
 	aged := func(partition int32, hours time.Duration) *kgo.Record {
 		return &kgo.Record{Topic: "a", Partition: partition, Timestamp: time.Now().Add(-hours * time.Hour)}
 	}

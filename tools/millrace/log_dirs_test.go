@@ -71,7 +71,10 @@ func TestLogCheckCoversEachDirectory(t *testing.T) {
 	out, _ := runLog(t, "check", "--json", "--data-dir", home, "--data-dir", other)
 	results := json.NewDecoder(strings.NewReader(out))
 	for _, dir := range []string{home, other} {
-		var r checkedDir
+		var r struct {
+			Dir      string
+			Problems []any
+		}
 		if err := results.Decode(&r); err != nil || r.Dir != dir || (len(r.Problems) > 0) != (dir == other) {
 			t.Errorf("%s: %v in\n%s", dir, err, out)
 		}

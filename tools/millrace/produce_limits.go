@@ -28,7 +28,7 @@ func topicSettings(ctx context.Context, client *kgo.Client, topic string, names 
 	if !permitted.OnTopic(ctx, client, kmsg.ACLOperationDescribeConfigs, topic) {
 		return nil
 	}
-	configs, _ := resource{kmsg.ConfigResourceTypeTopic, topic}.describe(ctx, client, names...)
+	configs, _ := describeSettings(ctx, client, kmsg.ConfigResourceTypeTopic, topic, names...)
 	settings := map[string]string{}
 	for _, c := range configs {
 		settings[c.Name] = wordsOf(c.Value)
