@@ -8,16 +8,16 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"millrace/broker/cluster/balance"
 	"millrace/broker/cluster/membership"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/cluster"
 )
 
 // fakeAdmin is the admin address of a node. Every look at /cluster takes the next state; the last one stays.
@@ -151,15 +151,6 @@ func TestClusterStatusShowsNodesAndTroubles(t *testing.T) {
 	}
 }
 
-func TestClusterStatusShowsEachRelease(t *testing.T) {
-	s := but(three(), 1, func(n *membership.NodeStatus) { n.Release, n.Authorizer = "0.9.1", new(false) })
-	s = but(s, 2, func(n *membership.NodeStatus) { n.Authorizer = new(false) })
-	var out strings.Builder
-	if err := writeStatus(&out, &s); err != nil || !regexp.MustCompile(`RELEASE\n1.* 0\.9\.1\n2.* older\n3.* -\n`).MatchString(out.String()) {
-		t.Errorf("%v\n%s", err, &out)
-	}
-}
-
 func TestClusterStatusNamesOpenNodes(t *testing.T) {
 	f := newFakeAdmin(t, but(three(), 2, func(n *membership.NodeStatus) { n.Open = []string{"0.0.0.0:9092", "cluster port 0.0.0.0:9192"} }))
 	out, _, err := f.try(t.Context(), "status", "--check") // which is about what has broken
@@ -233,7 +224,7 @@ func TestADrainThatGoesNowhereIsHintedAtAndCanBeLeft(t *testing.T) {
 		f.serve(w, r)
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.looks > stuckAfter+5 {
+		if f.looks > cluster.StuckAfter+5 {
 			cancel()
 		}
 	})
@@ -316,7 +307,7 @@ func TestClusterBalanceAndSetRFWaitForTheMoves(t *testing.T) {
 		t.Errorf("more replicas than nodes: %v", err)
 	}
 	for _, bad := range [][]string{{"set-rf"}, {"set-rf", "three"}, {"set-rf", "0"}, {"drain", "x"}, {"add"}, {"balance", "now"}, {"finalize", "1", "2"}, {"finalize", "x"}, {"statu"}} {
-		if _, _, err := f.try(t.Context(), bad...); !isUsage(err) {
+		if _, _, err := f.try(t.Context(), bad...); !cli.IsUsage(err) {
 			t.Errorf("%v: %v", bad, err)
 		}
 	}
@@ -370,7 +361,7 @@ func TestTheFirstAdminAddressThatAnswersIsAsked(t *testing.T) {
 	if err := run(deadAddr); err == nil || !strings.Contains(err.Error(), deadAddr) || !strings.Contains(err.Error(), "nothing listens there") {
 		t.Errorf("nobody: %v", err)
 	}
-	if err := run("off"); !isUsage(err) {
+	if err := run("off"); !cli.IsUsage(err) {
 		t.Errorf("off: %v", err)
 	}
 	alone := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -390,41 +381,6 @@ func TestClusterStatusNamesPartitionsWithoutALeader(t *testing.T) {
 	out, _, err := newFakeAdmin(t, s).try(t.Context(), "status")
 	if err != nil || !strings.Contains(out, "a:0 [2 3], b:7 [2] and 1 more") || !strings.Contains(out, "elect-leader a --unclean") {
 		t.Errorf("%v\n%s", err, out)
-	}
-}
-
-func TestClusterStatusNamesDisksCertificatesAndRejections(t *testing.T) {
-	on, off := true, false
-	expiring := func(listener string, ca bool, days int) []membership.Certificate {
-		return []membership.Certificate{{Listener: listener, CA: ca, Expires: time.Now().AddDate(0, 0, days)}}
-	}
-	certificate := func(f membership.CertificateFaults) membership.NodeStatus {
-		return membership.NodeStatus{Certificates: []membership.Certificate{{Listener: membership.ClusterPort, Expires: time.Now().AddDate(1, 0, 0), Faults: f}}}
-	}
-	for _, c := range []struct {
-		node    membership.NodeStatus
-		line    string
-		trouble bool
-	}{
-		{membership.NodeStatus{DiskFull: true}, "the disk of node 2 is full", true},
-		{membership.NodeStatus{Certificates: expiring(membership.ClusterPort, false, -1)}, "Z: that of the cluster port on node 2; the nodes refuse", true},
-		{membership.NodeStatus{Certificates: expiring("SSL", false, -1)}, "! a certificate has expired on", true},
-		{membership.NodeStatus{Certificates: expiring("SSL", true, 5)}, "Z: the CA of listener SSL on node 2", false},
-		{certificate(membership.CertificateFaults{Refused: "no clientAuth"}), "node 2 cannot use the new files of its cluster port", true},
-		{certificate(membership.CertificateFaults{ServerOnly: "no clientAuth"}), "node 2 cannot connect to the other nodes over TLS: no clientAuth", true},
-		{membership.NodeStatus{Rejection: "the cluster secrets differ"}, "nodes 1 and 2 refuse each other: the cluster secrets differ", true},
-		{membership.NodeStatus{Authorizer: &off}, "node 2 is open: it has no authorizer", false},
-	} {
-		c.node.ID, c.node.State = 2, membership.NodeLive
-		first := membership.NodeStatus{ID: 1, State: membership.NodeLive, Authorizer: &on, Certificates: expiring("SSL", false, 90)}
-		s := membership.ClusterStatus{AnsweredBy: 1, Controller: 1, Nodes: []membership.NodeStatus{first, c.node}}
-		var out strings.Builder
-		if err := writeStatus(&out, &s); err != nil {
-			t.Fatal(err)
-		}
-		if text := out.String(); !strings.Contains(text, c.line) || strings.Contains(text, "on node 1") || (len(troubles(&s)) > 0) != c.trouble {
-			t.Errorf("want %q, as a trouble: %v; got\n%s", c.line, c.trouble, text)
-		}
 	}
 }
 

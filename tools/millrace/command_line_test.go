@@ -52,7 +52,7 @@ func TestNoFlagTakesTheNextOneInSilence(t *testing.T) {
 	root := newRootCommand()
 	eachFlag(root, func(path []string, f *pflag.Flag) {
 		line, err := commandline.Read(root, append(path, "--"+f.Name, "--dry-run"))
-		refused, noted, separated := isUsage(err), len(line.Notices) == 1, slices.Contains(line.Args, "--"+f.Name+"=-")
+		refused, noted, separated := cli.IsUsage(err), len(line.Notices) == 1, slices.Contains(line.Args, "--"+f.Name+"=-")
 		if hasDryRun := line.Command.Flags().Lookup("dry-run") != nil; refused != hasDryRun || !refused && noted == separated {
 			t.Errorf("%v --%s --dry-run: %v, %q, %q", path, f.Name, err, line.Notices, line.Args)
 		}
@@ -111,7 +111,7 @@ func TestAWrongCommandLineNamesTheRightOne(t *testing.T) {
 		"group reset-offsets g --to-earliest":    "did you mean --to?",
 		"consume a --isolation-level read_commi": "did you mean --read-committed?",
 	} {
-		if _, err := execute(t.Context(), newRootCommand(), strings.Fields(typed)); !isUsage(err) || !strings.Contains(err.Error(), want) {
+		if _, err := execute(t.Context(), newRootCommand(), strings.Fields(typed)); !cli.IsUsage(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", typed, err)
 		}
 	}
@@ -132,7 +132,7 @@ func TestHintsNameCommandsAndFlagsThatExist(t *testing.T) {
 			t.Errorf("%s is explained with %v", other, ours)
 		}
 	}
-	for other, ours := range otherCommands {
+	for other, ours := range cli.OtherCommands {
 		if cmd, _, _ := root.Find(strings.Fields(ours)); cmd.HasSubCommands() {
 			t.Errorf("%s is explained with %s", other, ours)
 		}

@@ -2,11 +2,9 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -137,7 +135,7 @@ func TestConfigCommandsShowSetAndUnset(t *testing.T) {
 	if out := s.run("config", "describe", "topic:a"); strings.Contains(out, "1234") {
 		t.Errorf("after unset: %s", out)
 	}
-	if _, _, err := s.try("", "config", "set", "a", "x=1"); !isUsage(err) {
+	if _, _, err := s.try("", "config", "set", "a", "x=1"); !cli.IsUsage(err) {
 		t.Errorf("a resource without its kind: %v", err)
 	}
 	for _, args := range []string{"describe broker:7", "set broker:7 log.retention.ms=1"} {
@@ -262,39 +260,6 @@ func TestGroupsAreDescribedInTheOrderAsked(t *testing.T) {
 	}
 }
 
-func TestResetTargets(t *testing.T) {
-	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
-	for _, c := range []struct {
-		to     string
-		offset int64
-		time   time.Time
-		usage  bool
-	}{
-		{to: "start", offset: 10},
-		{to: "end", offset: 100},
-		{to: "55", offset: 55},
-		{to: "+5", offset: 55},
-		{to: "-5", offset: 45},
-		{to: "15m", time: now.Add(-15 * time.Minute)},
-		{to: "2026-01-31T11:00:00Z", time: now.Add(-time.Hour)},
-		{to: "yesterday", usage: true},
-	} {
-		target, err := parseReset("--to", c.to, now)
-		switch {
-		case c.usage:
-			if !isUsage(err) {
-				t.Errorf("%s: error %v", c.to, err)
-			}
-		case err != nil:
-			t.Errorf("%s: %v", c.to, err)
-		case !target.time.Equal(c.time):
-			t.Errorf("%s: time %v, want %v", c.to, target.time, c.time)
-		case c.time.IsZero() && target.offset(10, 100, 50) != c.offset:
-			t.Errorf("%s: offset %d, want %d", c.to, target.offset(10, 100, 50), c.offset)
-		}
-	}
-}
-
 func TestBenchCommandWritesJSON(t *testing.T) {
 	s := newShell(t)
 	file := filepath.Join(t.TempDir(), "out.json")
@@ -312,7 +277,7 @@ func TestBenchCommandWritesJSON(t *testing.T) {
 	if report.Records == 0 || report.Loop != "closed" || !report.Verify.OK || !strings.Contains(text, "records/s") {
 		t.Errorf("report %+v\n%s", report, text)
 	}
-	if _, _, err := s.try("", "bench", "--acks", "2"); !isUsage(err) {
+	if _, _, err := s.try("", "bench", "--acks", "2"); !cli.IsUsage(err) {
 		t.Errorf("--acks 2: %v", err)
 	}
 }
@@ -333,7 +298,7 @@ func TestTyposAreAnsweredWithTheNearestName(t *testing.T) {
 	} {
 		root := newRootCommand()
 		root.SetArgs(strings.Fields(c.args))
-		if err := root.ExecuteContext(t.Context()); !isUsage(err) || !strings.Contains(err.Error(), c.wanted) {
+		if err := root.ExecuteContext(t.Context()); !cli.IsUsage(err) || !strings.Contains(err.Error(), c.wanted) {
 			t.Errorf("millrace %s: %v", c.args, err)
 		}
 	}
@@ -344,7 +309,7 @@ func TestTrimTakesNoNegativeOffset(t *testing.T) {
 	s := newShell(t)
 	s.run("topic", "create", "a", "-r", "1", "-p", "1")
 	s.run("produce", "a", "1")
-	if _, _, err := s.try("", "topic", "trim", "a", "--before", "-1"); !isUsage(err) {
+	if _, _, err := s.try("", "topic", "trim", "a", "--before", "-1"); !cli.IsUsage(err) {
 		t.Errorf("--before -1: %v", err)
 	}
 	if got := s.run("consume", "a", "--from-beginning", "--exit-at-end"); got != "1\n" {
@@ -365,33 +330,11 @@ func TestProduceWaitsForEveryAnswer(t *testing.T) {
 	}
 }
 
-// A read from a terminal goes on after a signal; the command does not.
-func TestProduceEndsWhenItIsInterrupted(t *testing.T) {
-	ctx, interrupt := context.WithCancel(t.Context())
-	in, keyboard := io.Pipe()
-	defer func() { _ = keyboard.Close() }()
-	var got []string
-	go func() { _, _ = io.WriteString(keyboard, "one\ntwo\n") }()
-	err := eachLine(ctx, in, "", io.Discard, func(line string) error {
-		if got = append(got, line); line == "two" {
-			interrupt()
-		}
-		return nil
-	})
-	if err == nil || !strings.HasPrefix(err.Error(), "interrupted") || len(got) != 2 {
-		t.Errorf("read %q, %v", got, err)
-	}
-	err = eachLine(t.Context(), strings.NewReader(strings.Repeat("x", lineMax+1)), "", io.Discard, func(string) error { return nil })
-	if err == nil || !strings.Contains(err.Error(), "16 MiB") {
-		t.Errorf("a long line: %v", err)
-	}
-}
-
 // What is not done must not look as if it were: these were ignored, and the last one waited for ever.
 func TestConsumeRefusesWhatContradicts(t *testing.T) {
 	s := newShell(t)
 	for _, args := range []string{"--from-beginning --from 5", "--max -1", "--partition -7", "--group g --partition 0", "--group g --from 3 --exit-at-end"} {
-		if _, _, err := s.try("", append([]string{"consume", "a"}, strings.Fields(args)...)...); !isUsage(err) {
+		if _, _, err := s.try("", append([]string{"consume", "a"}, strings.Fields(args)...)...); !cli.IsUsage(err) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}
@@ -407,16 +350,6 @@ func TestUnknownTopicIsNamedOnce(t *testing.T) {
 		if err == nil || !strings.HasPrefix(err.Error(), "nope: UNKNOWN_TOPIC_OR_PARTITION") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v", args, err)
 		}
-	}
-}
-
-func TestBrokersWordsTakeThePlaceOfTheGeneralOnes(t *testing.T) {
-	err := explain(kerr.InvalidPartitions, "6 partition(s); 3 would not be an increase.")
-	if !errors.Is(err, kerr.InvalidPartitions) || err.Error() != "INVALID_PARTITIONS: 6 partition(s); 3 would not be an increase." {
-		t.Error(err)
-	}
-	if err = explain(kerr.InvalidPartitions, ""); err != kerr.InvalidPartitions { // the same, not only alike
-		t.Error(err)
 	}
 }
 
@@ -460,5 +393,3 @@ func decode(t *testing.T, text string, into any) {
 		t.Fatalf("%v in %s", err, text)
 	}
 }
-
-func isUsage(err error) bool { return cli.IsUsage(err) }

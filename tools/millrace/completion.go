@@ -4,17 +4,14 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/broker/config"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/connect"
 )
-
-// completionTimeout bounds the whole look-up of names, because the user's shell waits for it.
-var completionTimeout = time.Second
 
 // nameLister asks a broker for the names that an argument or a flag may have.
 type nameLister func(ctx context.Context, admin *kadm.Client) []string
@@ -81,43 +78,21 @@ func addCompletionCommand(root *cobra.Command) {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		return needSubcommand(cmd, args)
+		return cli.NeedSubcommand(cmd, args)
 	}
 }
 
 // complete returns the names of list that may be offered.
 func complete(cmd *cobra.Command, list nameLister, given []string, typed string) []string {
-	return offer(cmd, given, typed, func(ctx context.Context) (names []string) {
-		o := clientOptions{set: cmd.Flags(), timeout: seconds(completionTimeout)}
-		o.bootstrap, _ = o.set.GetStringSlice("bootstrap-servers") // every command that lists names has these flags
-		o.configFile, _ = o.set.GetString("command-config")
-		_ = o.admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
+	return cli.Offer(cmd, given, typed, func(ctx context.Context) (names []string) {
+		o := connect.ClientOptions{Set: cmd.Flags(), Timeout: cli.Seconds(cli.CompletionTimeout)}
+		o.Bootstrap, _ = o.Set.GetStringSlice("bootstrap-servers") // every command that lists names has these flags
+		o.ConfigFile, _ = o.Set.GetString("command-config")
+		_ = o.Admin(ctx, func(ctx context.Context, admin *kadm.Client) error {
 			names = list(ctx, admin)
 			return nil
 		})
 		return names
-	})
-}
-
-// offer returns the names of lookUp that begin with typed and are not among given. It returns none if the broker does not respond.
-// Names that a shell would need quoted are left out: any client can name a group, and shells expand what they are offered.
-func offer(cmd *cobra.Command, given []string, typed string, lookUp func(context.Context) []string) []string {
-	if cli.SetFromEnvironment(cmd) != nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
-	defer cancel()
-	// The client ignores ctx while it waits for the first response of a connection, so the look-up is abandoned instead.
-	found := make(chan []string, 1)
-	go func() { found <- lookUp(ctx) }()
-	var names []string
-	select {
-	case names = <-found:
-	case <-ctx.Done():
-	}
-	slices.Sort(names)
-	return slices.DeleteFunc(names, func(name string) bool {
-		return !strings.HasPrefix(name, typed) || !plainWord.MatchString(name) || slices.Contains(given, name)
 	})
 }
 

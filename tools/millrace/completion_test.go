@@ -40,8 +40,8 @@ func TestCompletedNamesBelongToCommands(t *testing.T) {
 
 func TestShellIsOfferedTopicsAndGroups(t *testing.T) {
 	s := newRealShell(t)
-	defer func(before time.Duration) { completionTimeout = before }(completionTimeout)
-	completionTimeout = time.Minute // the machine may be busy
+	defer func(before time.Duration) { cli.CompletionTimeout = before }(cli.CompletionTimeout)
+	cli.CompletionTimeout = time.Minute // the machine may be busy
 	s.run("topic", "create", "orders", "offers", "payments", "-r", "1")
 	for _, group := range []string{"billing", "b$(date)"} {
 		s.run("group", "reset-offsets", group, "--topic", "orders", "--to", "start", "--execute")

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/internal/testkit/must"
+	"millrace/tools/millrace/cli"
 )
 
 // sortedWords runs a command, and returns the words of its output in order, and its notices.
@@ -39,7 +40,7 @@ func TestConsumeFollowsTheIsolationLevelOfTheClientFile(t *testing.T) {
 	if got, _ := s.sortedWords("consume", "a", "--until", "end", "--command-config", file, "--read-committed=false"); got != "aborted first last" {
 		t.Errorf("the flag does not override the file: %q", got)
 	}
-	if _, _, err := s.try("", "consume", "a", "-e", "--command-config", settingsFile(t, "isolation.level=committed\n")); !isUsage(err) {
+	if _, _, err := s.try("", "consume", "a", "-e", "--command-config", settingsFile(t, "isolation.level=committed\n")); !cli.IsUsage(err) {
 		t.Errorf("an unknown level: %v", err)
 	}
 }

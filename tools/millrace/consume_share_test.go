@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/millrace/command/records"
 )
 
 // queue creates the topic jobs with the records 1 to n, and has the share group q read it from the start.
@@ -28,13 +30,13 @@ func queue(s shell, n int) (records []string) {
 func TestShareConsumerAcquiresOnlyWhatItPrints(t *testing.T) {
 	t.Parallel()
 	s := newRealShell(t)
-	records := queue(s, 2*shareFetchMax)
-	for _, n := range append(slices.Repeat([]int{1}, 7), shareFetchMax+1, 1) {
+	queued := queue(s, 2*records.ShareFetchMax)
+	for _, n := range append(slices.Repeat([]int{1}, 7), records.ShareFetchMax+1, 1) {
 		got := strings.Fields(s.run("consume", "jobs", "--share", "q", "--max", strconv.Itoa(n)))
-		if !slices.Equal(got, records[:n]) {
-			t.Fatalf("--max %d printed %v, want %v", n, got, records[:n])
+		if !slices.Equal(got, queued[:n]) {
+			t.Fatalf("--max %d printed %v, want %v", n, got, queued[:n])
 		}
-		records = records[n:]
+		queued = queued[n:]
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.seeds), kgo.ShareGroup("q"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
@@ -42,21 +44,8 @@ func TestShareConsumerAcquiresOnlyWhatItPrints(t *testing.T) {
 	}
 	defer client.Close()
 	next := client.PollRecords(t.Context(), 1).Records()
-	if len(next) != 1 || string(next[0].Value) != records[0] || next[0].DeliveryCount() != 1 {
-		t.Errorf("the next record is %+v, want the first delivery of %s", next, records[0])
-	}
-}
-
-func TestShareAcknowledgementsAcceptOnlyPrintedRecords(t *testing.T) {
-	got := acquired{ranges: []acquiredRange{
-		{first: 10, last: 12, records: []*kgo.Record{{Offset: 10}, {Offset: 12}}},
-		{first: 20, last: 22, records: []*kgo.Record{{Offset: 20}, {Offset: 21}}, unreadable: true},
-	}}
-	const gap, accept, release = 0, 1, 2
-	batches := got.acknowledgements(3)[0].Partitions[0].AcknowledgementBatches
-	if len(batches) != 2 || !slices.Equal(batches[0].AcknowledgeTypes, []int8{accept, gap, accept}) ||
-		!slices.Equal(batches[1].AcknowledgeTypes, []int8{accept, release, release}) {
-		t.Errorf("got %+v", batches)
+	if len(next) != 1 || string(next[0].Value) != queued[0] || next[0].DeliveryCount() != 1 {
+		t.Errorf("the next record is %+v, want the first delivery of %s", next, queued[0])
 	}
 }
 

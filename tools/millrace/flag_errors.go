@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/selection"
 )
 
 // otherFlags has, for flags of rpk, kcat, Kafka's tools and other commands of millrace, the flags that do their job. The first one
@@ -33,29 +34,23 @@ var addressFlags = []string{"bootstrap-servers", "admin-addr"}
 // argumentFlags has the flags of those tools whose value is an argument here, with the argument's name in the usage line. Read-only.
 var argumentFlags = map[string]string{"-t": "TOPIC", "--topic": "TOPIC", "-g": "GROUP", "--group": "GROUP", "--user": "USER"}
 
-// otherCommands has the commands that do the job of rpk's. Read-only.
-var otherCommands = map[string]string{
-	"topic produce": "produce", "topic consume": "consume", "topic alter-config": "config set topic:NAME", "topic trim-prefix": "topic trim",
-	"group seek": "group reset-offsets", "group offset-delete": "group delete-offsets", "cluster health": "cluster status", "cluster info": "cluster status",
-}
-
 // flagError turns a mistake in the flags into a usage error. For an unknown flag it names the one that may be meant.
 func flagError(cmd *cobra.Command, err error) error {
 	if before := cmd.Flags().Args(); len(before) > 0 && cmd.HasSubCommands() { // the flag belongs to a command that does not exist
 		if !cmd.HasParent() {
 			return rootArgs(cmd, before)
 		}
-		return needSubcommand(cmd, before)
+		return cli.NeedSubcommand(cmd, before)
 	}
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		flag := "--" + unknown.GetSpecifiedName()
 		if unknown.GetSpecifiedShortnames() != "" {
 			flag = flag[1:]
 		}
-		return usagef("unknown flag: %s%s", flag, flagHint(cmd, flag))
+		return cli.Usagef("unknown flag: %s%s", flag, flagHint(cmd, flag))
 	}
 	if flag, _, isList := strings.Cut(err.Error(), ": strconv.ParseInt"); isList { // pflag words this only for single numbers
-		return usagef("%s: must be integers separated by commas", flag)
+		return cli.Usagef("%s: must be integers separated by commas", flag)
 	}
 	return cli.Usage(err)
 }
@@ -70,7 +65,7 @@ func flagHint(cmd *cobra.Command, flag string) string {
 	if argument := argumentFlags[flag]; argument != "" && strings.Contains(cmd.Use, argument) {
 		return "; " + argument + " is an argument: " + cmd.UseLine()
 	}
-	if (flag == "-r" || flag == "--regex" || flag == "--include") && strings.Contains(cmd.Long, patternsHelp) {
+	if (flag == "-r" || flag == "--regex" || flag == "--include") && strings.Contains(cmd.Long, selection.PatternsHelp) {
 		hint := "; TOPIC may be a pattern with * and ?, such as 'orders-*'"
 		if flag == "-r" && cmd.Flags().Lookup("schema-registry") != nil { // kcat's -r is the registry, and rpk's a regular expression
 			hint += ", and --schema-registry takes the address of a registry"

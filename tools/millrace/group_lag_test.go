@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker"
-	"millrace/broker/config"
-	"millrace/internal/testkit/teardown"
-	"millrace/internal/testkit/testcluster"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker"
+	"millrace/broker/config"
+	"millrace/internal/testkit/teardown"
+	"millrace/internal/testkit/testcluster"
 )
 
 // Groups of the newer protocol have epochs, and members without partitions.

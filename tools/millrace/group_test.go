@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/millrace/cli"
 )
 
 func TestGroupsShowTotalsAndAges(t *testing.T) {
@@ -31,7 +33,7 @@ func TestGroupsShowTotalsAndAges(t *testing.T) {
 		t.Errorf("%v\n%s%s", err, out, said)
 	}
 	for _, args := range []string{"group describe", "group describe slow --all"} {
-		if _, _, err := s.try("", strings.Fields(args)...); !isUsage(err) {
+		if _, _, err := s.try("", strings.Fields(args)...); !cli.IsUsage(err) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}

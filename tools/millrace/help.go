@@ -42,10 +42,10 @@ func noteUnknownHelp(root, cmd *cobra.Command) {
 	switch {
 	case len(words) == 0:
 	case cmd == root:
-		notef(root.ErrOrStderr(), "%v", rootArgs(root, words))
+		cli.Notef(root.ErrOrStderr(), "%v", rootArgs(root, words))
 	case cmd.HasSubCommands():
-		notef(root.ErrOrStderr(), "%v", needSubcommand(cmd, words))
+		cli.Notef(root.ErrOrStderr(), "%v", cli.NeedSubcommand(cmd, words))
 	default:
-		notef(root.ErrOrStderr(), "%s has no command %q, so this is its own help", cli.NameOf(cmd), words[0])
+		cli.Notef(root.ErrOrStderr(), "%s has no command %q, so this is its own help", cli.NameOf(cmd), words[0])
 	}
 }

@@ -52,7 +52,7 @@ func noteIdleFlags(cmd *cobra.Command) {
 		for name := range strings.FieldsSeq(rule.flags) {
 			f := cmd.Flags().Lookup(name) // a test checks that it exists
 			if reason != "" && f.Changed && f.Annotations[cli.AnnotationFromVariable] == nil && !slices.Contains(noted, name) {
-				notef(cmd.ErrOrStderr(), "--%s has no effect %s", name, reason)
+				cli.Notef(cmd.ErrOrStderr(), "--%s has no effect %s", name, reason)
 				noted = append(noted, name)
 			}
 		}

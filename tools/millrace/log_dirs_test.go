@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"millrace/engine/format"
+	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/connect"
 )
 
 // twoLogDirs makes the directories of one node, each with the records of logDir.
@@ -19,7 +21,7 @@ func twoLogDirs(t *testing.T) (home, other string) {
 	table := format.Table{Format: format.TableVersion}
 	var homeID format.ID
 	for _, dir := range []string{home, other} {
-		m, err := readIdentity(dir)
+		m, err := connect.ReadIdentity(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +65,7 @@ func TestLogCheckCoversEachDirectory(t *testing.T) {
 	for _, flags := range [][]string{{"--data-dir", other, "--data-dir", home}, {"--data-dir", home + "," + other}, {"--config", file}} {
 		out, err := runLog(t, append([]string{"check"}, flags...)...)
 		first, second, _ := strings.Cut(out, "== "+other+"\n")
-		if !errors.Is(err, errReported) || !strings.Contains(first, "nothing is broken") || !strings.Contains(second, "damaged: events-0") {
+		if !errors.Is(err, cli.ErrReported) || !strings.Contains(first, "nothing is broken") || !strings.Contains(second, "damaged: events-0") {
 			t.Errorf("%v: %v\n%s", flags, err, out)
 		}
 	}
@@ -100,7 +102,7 @@ func TestLogRepairAsksTheHomeForOtherReplicas(t *testing.T) {
 	}
 	const keeps, truncates = "of events-0 again, without what is damaged\nno records are lost", "ended events-0 at offset 4"
 	for _, flags := range [][]string{{"--only-copy"}, {"--data-dir", home}} {
-		if out, err := runLog(t, append([]string{"repair", "--data-dir", other}, flags...)...); !errors.Is(err, errReported) || !strings.Contains(out, keeps) {
+		if out, err := runLog(t, append([]string{"repair", "--data-dir", other}, flags...)...); !errors.Is(err, cli.ErrReported) || !strings.Contains(out, keeps) {
 			t.Errorf("%v: %v\n%s", flags, err, out)
 		}
 	}
@@ -109,7 +111,7 @@ func TestLogRepairAsksTheHomeForOtherReplicas(t *testing.T) {
 	if out, err := runLog(t, "repair", "--data-dir", other, "--data-dir", home, "--accept-loss", "--truncate"); err != nil || !strings.Contains(out, truncates) {
 		t.Errorf("in a cluster: %v\n%s", err, out)
 	}
-	if m, err := readIdentity(other); err != nil || m.Home == (format.ID{}) || m.Features&format.SeveralDirs == 0 {
+	if m, err := connect.ReadIdentity(other); err != nil || m.Home == (format.ID{}) || m.Features&format.SeveralDirs == 0 {
 		t.Errorf("the repaired directory has forgotten its home: %+v, %v", m, err)
 	}
 }

@@ -15,6 +15,9 @@ import (
 	"millrace/engine/batch"
 	"millrace/internal/testkit/must"
 	"millrace/internal/testkit/testcluster"
+	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/connect"
+	"millrace/tools/millrace/command/datadir"
 )
 
 // stoppedStandalone returns the directory of a broker with ten records in the topic orders.
@@ -45,14 +48,14 @@ func wantLog(t *testing.T, dir, command string, want error, parts ...string) str
 func TestLogRepairBringsTheMetadataOfAStandaloneBrokerBack(t *testing.T) {
 	dir := stoppedStandalone(t)
 	must.OK(t, os.Truncate(filepath.Join(dir, "raft/log/journal"), 5000))
-	wantLog(t, dir, "check", errReported, "broken: raft/log/journal at byte", "nothing is lost")
+	wantLog(t, dir, "check", cli.ErrReported, "broken: raft/log/journal at byte", "nothing is lost")
 	wantLog(t, dir, "repair --accept-loss", nil, "done: restored", "passes the check")
 
-	before := must.Get(readMetadata(dir)).Image
+	before := must.Get(datadir.ReadMetadata(dir)).Image
 	must.OK(t, os.RemoveAll(filepath.Join(dir, "raft")))
-	wantLog(t, dir, "repair", errReported, "would rebuild the metadata of 2 topic(s)", "not restored: users")
+	wantLog(t, dir, "repair", cli.ErrReported, "would rebuild the metadata of 2 topic(s)", "not restored: users")
 	wantLog(t, dir, "repair --accept-loss", nil, "not restored: all dynamic settings", "passes the check")
-	m := must.Get(readMetadata(dir)).Image
+	m := must.Get(datadir.ReadMetadata(dir)).Image
 	if m.ClusterID != before.ClusterID || m.PartitionCount() != 3 || m.NextProducerID < before.NextProducerID ||
 		m.TopicConfig("compacted")["retention.ms"] != "-1" {
 		t.Errorf("the metadata is %+v", m)
@@ -84,7 +87,7 @@ func TestLogCheckNotesOffsetsAndEpochsThatTheMetadataDoesNotExplain(t *testing.T
 	if out := wantLog(t, dir, "check", nil, "nothing is broken"); strings.Contains(out, "note:") {
 		t.Error(out)
 	}
-	e := must.Get(engine.Open(engine.Options{Dir: dir, NodeID: must.Get(readIdentity(dir)).NodeID, CommitBytesMax: 256 << 10, RingBytes: 2 << 20, Warn: t.Logf}))
+	e := must.Get(engine.Open(engine.Options{Dir: dir, NodeID: must.Get(connect.ReadIdentity(dir)).NodeID, CommitBytesMax: 256 << 10, RingBytes: 2 << 20, Warn: t.Logf}))
 	for _, l := range e.Logs() {
 		must.OK(t, l.AppendAt(l.AppendedEnd(), batch.BuildEmpty(138, 139, 65536), 0))
 	}

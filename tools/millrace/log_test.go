@@ -18,6 +18,8 @@ import (
 	"millrace/engine/offline"
 	"millrace/internal/testkit/must"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/datadir"
 )
 
 // logDir makes a data directory with one topic: ten records in a segment and in the WAL.
@@ -133,10 +135,10 @@ func TestLogCheckAndRepairSayWhatIsBrokenAndLost(t *testing.T) {
 	}
 	overwriteWAL(t, dir)
 	hurtSegment(t, dir)
-	if out, err = runLog(t, "check", "--data-dir", dir); !errors.Is(err, errReported) || !strings.Contains(out, "broken: logs/events-0.1/") || !strings.Contains(out, "damaged: events-0, offset 4 (1 record)") {
+	if out, err = runLog(t, "check", "--data-dir", dir); !errors.Is(err, cli.ErrReported) || !strings.Contains(out, "broken: logs/events-0.1/") || !strings.Contains(out, "damaged: events-0, offset 4 (1 record)") {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if out, err = runLog(t, "repair", "--data-dir", dir); !errors.Is(err, errReported) || !strings.Contains(out, "of events-0 again, without what is damaged") || !strings.Contains(out, "lost: events-0: offset 4 (1 record); the log goes on behind") {
+	if out, err = runLog(t, "repair", "--data-dir", dir); !errors.Is(err, cli.ErrReported) || !strings.Contains(out, "of events-0 again, without what is damaged") || !strings.Contains(out, "lost: events-0: offset 4 (1 record); the log goes on behind") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if out, err = runLog(t, "repair", "--data-dir", dir, "--accept-loss"); err != nil || !strings.Contains(out, "lost: events-0: offset 4 (1 record); the log goes on behind") || !strings.Contains(out, "passes the check") {
@@ -159,7 +161,7 @@ func TestLogRepairOfTheOnlyCopyKeepsWhatFollows(t *testing.T) {
 	putFile(t, filepath.Join(dir, "meta"), nil) // the segment also stays if there is something else to repair
 	wantLog(t, dir, "repair --accept-loss", nil, "wrote meta again", "left: events-0: offset 4 (1 record)")
 	out, err := runLog(t, "repair", "--data-dir", dir, "--truncate")
-	if !errors.Is(err, errReported) || !strings.Contains(out, "the log ends at 4 until others send it the rest") || !strings.Contains(out, "--only-copy") {
+	if !errors.Is(err, cli.ErrReported) || !strings.Contains(out, "the log ends at 4 until others send it the rest") || !strings.Contains(out, "--only-copy") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	out, err = runLog(t, "repair", "--data-dir", dir, "--accept-loss", "--only-copy")
@@ -174,10 +176,10 @@ func TestLogRepairBringsMetaBack(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "meta"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := runLog(t, "check", "--data-dir", dir); !errors.Is(err, errReported) || !strings.Contains(out, "broken: meta: ") || !strings.Contains(out, "1 logs") {
+	if out, err := runLog(t, "check", "--data-dir", dir); !errors.Is(err, cli.ErrReported) || !strings.Contains(out, "broken: meta: ") || !strings.Contains(out, "1 logs") {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if out, err := runLog(t, "repair", "--data-dir", dir); !errors.Is(err, errReported) || !strings.Contains(out, "would write meta again") || !strings.Contains(out, "no records are lost") {
+	if out, err := runLog(t, "repair", "--data-dir", dir); !errors.Is(err, cli.ErrReported) || !strings.Contains(out, "would write meta again") || !strings.Contains(out, "no records are lost") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	if out, err := runLog(t, "repair", "--data-dir", dir, "--accept-loss"); err != nil || !strings.Contains(out, "passes the check") {
@@ -213,12 +215,12 @@ func TestLogCommandsRefuseADirectoryInUse(t *testing.T) {
 	defer func() { _ = e.Close(context.Background()) }()
 	for _, command := range [][]string{{"dump"}, {"check"}, {"repair", "--accept-loss"}} {
 		_, err := runLog(t, append(command, "--data-dir", dir)...)
-		var cannot *cannotRun
+		var cannot *datadir.CannotRun
 		if !errors.As(err, &cannot) || !errors.Is(err, offline.ErrInUse) {
 			t.Errorf("%v: %v", command, err)
 		}
 	}
-	var cannot *cannotRun
+	var cannot *datadir.CannotRun
 	if _, err := runLog(t, "check", "--data-dir", t.TempDir()); !errors.As(err, &cannot) {
 		t.Errorf("an empty folder: %v", err)
 	}
@@ -232,7 +234,7 @@ func TestRepairReportsEveryStepToItsEnd(t *testing.T) {
 	_, err := offline.Repair(t.Context(), offline.RepairOptions{
 		Dir: dir,
 		Recover: func(ctx context.Context, m format.Meta) error {
-			return recoverLogs(ctx, engine.Options{Dir: dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: t.Logf})
+			return datadir.RecoverLogs(ctx, engine.Options{Dir: dir, NodeID: m.NodeID, ClusterID: m.ClusterID, Warn: t.Logf})
 		},
 		Progress: func(step string, done, total int64) {
 			if done == 0 {

@@ -17,6 +17,7 @@ import (
 
 	"millrace/raft"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/datadir"
 )
 
 // Exit codes. A supervisor may rely on them.
@@ -46,7 +47,7 @@ func run(args []string) int {
 		fmt.Fprintf(cli.WithPriorities(os.Stderr), "millrace: %s\nTry '%s --help'.\n", errorText(err), cmd.CommandPath())
 		return exitUsage
 	}
-	if !errors.Is(err, errReported) {
+	if !errors.Is(err, cli.ErrReported) {
 		fmt.Fprintf(cli.WithPriorities(os.Stderr), "millrace: %s\n", errorText(err))
 	}
 	if errors.Is(err, raft.ErrVoteMoved) && ctx.Err() == nil {
@@ -67,7 +68,7 @@ func endingSignals() []os.Signal {
 
 // exitCode is that of an error which is no mistake on the command line.
 func exitCode(err error) int {
-	if cannot := new(cannotRun); errors.As(err, &cannot) || errors.Is(err, raft.ErrCopyAdvertisesOriginal) {
+	if cannot := new(datadir.CannotRun); errors.As(err, &cannot) || errors.Is(err, raft.ErrCopyAdvertisesOriginal) {
 		return exitUsage
 	}
 	if errors.Is(err, raft.ErrRemoved) || errors.Is(err, raft.ErrReplaced) || errors.Is(err, raft.ErrTooOld) || errors.Is(err, raft.ErrStandaloneDirectory) {

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -38,27 +36,6 @@ func TestMissingAPIsNameFinalize(t *testing.T) {
 	for _, args := range []string{"txn list", "txn describe x", "txn abort x", "consume a --share q"} {
 		if _, _, err := s.try("", strings.Fields(args)...); err == nil || !strings.HasSuffix(err.Error(), "run: millrace cluster finalize") {
 			t.Errorf("%s: %v", args, err)
-		}
-	}
-}
-
-func TestFinalizeIsAdvisedOnlyWhereItHelps(t *testing.T) {
-	tooOld := errors.New("broker is too old")
-	for _, c := range []struct {
-		err            error
-		level, highest int16
-		advised        bool
-	}{
-		{tooOld, 3, 8, true},
-		{tooOld, 3, 3, false},
-		{kerr.UnsupportedVersion, 3, 8, true},
-		{kerr.SecurityDisabled, 3, 8, true},
-		{kerr.SecurityDisabled, 5, 8, false},
-		{kerr.InvalidRequest, 3, 8, false},
-	} {
-		got := adviseFinalize(t.Context(), oneAnswer{versionsAt(c.level, c.highest)}, c.err)
-		if strings.Contains(got.Error(), "cluster finalize") != c.advised {
-			t.Errorf("%v at level %d of %d: %v", c.err, c.level, c.highest, got)
 		}
 	}
 }

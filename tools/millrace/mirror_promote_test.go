@@ -8,7 +8,6 @@ import (
 	"millrace/broker"
 	"millrace/broker/mirror"
 	"millrace/broker/mirror/promote"
-	"millrace/broker/protocol/mirrorapi"
 	"millrace/internal/testkit/eventually"
 )
 
@@ -45,13 +44,4 @@ func TestPromoteNamesTheWayOnAfterADeletionAtTheSource(t *testing.T) {
 	s.run("produce", "b", "new")
 	hasTexts(t, s.run("consume", "b", "--from", "start", "-n", "2"), "copied new")
 	hasTexts(t, follow(ways[3]), "deleted b deleted c")
-}
-
-func TestMirrorCheckFailsWhileAPartitionIsUnverified(t *testing.T) {
-	for unverified, fails := range []bool{false, true} {
-		status := mirrorapi.Status{Topics: []mirrorapi.TopicStatus{{Name: "users", State: mirrorapi.Copying, Lag: 5, Unverified: unverified}}}
-		if got := needsDecision(status); got != fails {
-			t.Errorf("%d unverified partitions: %t", unverified, got)
-		}
-	}
 }

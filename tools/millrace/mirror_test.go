@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/protocol/mirrorapi"
+	"millrace/tools/millrace/cli"
 )
 
 func hasTexts(t *testing.T, out string, texts ...string) {
@@ -50,8 +51,8 @@ func TestAMirrorFromDryRunToStop(t *testing.T) {
 		t.Errorf("the group goes on with %q", got)
 	}
 
-	defer func(before time.Duration) { completionTimeout = before }(completionTimeout)
-	completionTimeout = time.Minute // the machine may be busy
+	defer func(before time.Duration) { cli.CompletionTimeout = before }(cli.CompletionTimeout)
+	cli.CompletionTimeout = time.Minute // the machine may be busy
 	t.Setenv("MILLRACE_BOOTSTRAP_SERVERS", s.seeds)
 	hasTexts(t, completions(t, "mirror stop ")+", "+completions(t, "mirror promote old --topics s"), "old, sums")
 
@@ -66,16 +67,6 @@ func TestAMirrorFromDryRunToStop(t *testing.T) {
 	hasTexts(t, s.run("mirror", "promote", "old", "--topics", "sums", "--accept-loss"), "Promoted by force", "NEW RECORDS FROM")
 }
 
-func TestMirrorStatusNamesWhatSelectsNoTopic(t *testing.T) {
-	notices := idlePatterns(&mirrorapi.Status{
-		Patterns: []string{"ordrs", "pay*", "secret", "!test*"}, Topics: []mirrorapi.TopicStatus{{Name: "payments"}},
-		Report: mirrorapi.Report{Problems: []mirrorapi.Problem{{Topic: "secret"}}},
-	})
-	if len(notices) != 1 || notices[0].Text != "The mirror copies no topic ordrs." {
-		t.Errorf("the notices are %+v", notices)
-	}
-}
-
 func TestMistakesInMirrorFlagsAreNamed(t *testing.T) {
 	s := shell{t, closing(t)}
 	iam := settingsFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=AWS_MSK_IAM")
@@ -86,17 +77,8 @@ func TestMistakesInMirrorFlagsAreNamed(t *testing.T) {
 		"start old --from-config " + iam: "IAM of AWS is not supported",
 		"promote old --topics=":          "--topics is empty",
 	} {
-		if _, _, err := s.try("", strings.Fields("mirror "+line)...); !isUsage(err) || !strings.Contains(err.Error(), want) {
+		if _, _, err := s.try("", strings.Fields("mirror "+line)...); !cli.IsUsage(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", line, err)
 		}
-	}
-}
-
-func TestMirrorStatusShowsNamesAsText(t *testing.T) {
-	const name = "a\x1b[2J\nb"
-	var out strings.Builder
-	err := writeMirrors(&out, []mirrorapi.Status{{Report: mirrorapi.Report{Groups: []mirrorapi.Group{{Name: name, State: "moved"}}, Problems: []mirrorapi.Problem{{Text: name, Next: name}}}}}, false)
-	if err != nil || strings.Count(out.String(), `a\x1b[2J\nb`) != 3 {
-		t.Errorf("%q, %v", out.String(), err)
 	}
 }

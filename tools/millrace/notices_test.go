@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"millrace/tools/millrace/cli"
 )
 
 // notesIn returns the notices among what a command has said.
@@ -96,7 +98,7 @@ func TestInternalTopicIsDeletedOnlyByForce(t *testing.T) {
 	s := newRealShell(t)
 	s.run("topic", "create", "a", "-r", "1")
 	s.run("group", "reset-offsets", "g", "--topic", "a", "--to", "start", "--execute")
-	if _, _, err := s.try("", "topic", "delete", "a", "__consumer_offsets"); !isUsage(err) || !strings.Contains(err.Error(), "committed offsets") {
+	if _, _, err := s.try("", "topic", "delete", "a", "__consumer_offsets"); !cli.IsUsage(err) || !strings.Contains(err.Error(), "committed offsets") {
 		t.Errorf("without --force: %v", err)
 	}
 	if got := s.run("topic", "delete", "a", "__consumer_offsets", "--force"); got != "deleted a\ndeleted __consumer_offsets\n" {

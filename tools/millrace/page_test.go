@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"millrace/internal/testkit/must"
+	"millrace/tools/millrace/cli"
 )
 
 // pageOf runs millrace page, and returns the status and the records of the topic t that it serves.
@@ -50,7 +51,7 @@ func TestPageNeverMixesTwoClusters(t *testing.T) {
 	want(socket, noRecords)
 	want(socket, `"partitions":2,"first"`, "-b", here.kafka)
 	want(client, `"partitions":3,"first"`, "-b", other.kafka)
-	if _, err := pageOf(t, "-b", other.kafka, "--data-dir", here.dir); !isUsage(err) {
+	if _, err := pageOf(t, "-b", other.kafka, "--data-dir", here.dir); !cli.IsUsage(err) {
 		t.Errorf("two clusters on the command line: %v", err)
 	}
 	t.Setenv("MILLRACE_BOOTSTRAP_SERVERS", other.kafka)

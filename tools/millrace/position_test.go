@@ -2,13 +2,13 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/millrace/cli"
 )
 
 // timedShell has the topic a with the records 0, 1 and 2, written a second apart from first on.
@@ -36,7 +36,7 @@ func TestTimeIsNotTakenAsAnOffset(t *testing.T) {
 	for _, command := range []string{"consume a -e --from", "group reset-offsets g --topic a --execute --to", "topic trim a --before"} {
 		for _, slip := range []any{second.Unix(), second.UnixMilli(), second.UnixMicro(), second.UnixNano(), fmt.Sprint("@", second.Unix())} {
 			_, _, err := s.try("", strings.Fields(fmt.Sprintln(command, slip))...)
-			if !isUsage(err) || !strings.Contains(err.Error(), fmt.Sprint("@", second.Unix())) {
+			if !cli.IsUsage(err) || !strings.Contains(err.Error(), fmt.Sprint("@", second.Unix())) {
 				t.Errorf("%s %v: %v", command, slip, err)
 			}
 		}
@@ -48,24 +48,12 @@ func TestTimeIsNotTakenAsAnOffset(t *testing.T) {
 	if got := s.run("group", "reset-offsets", "g", "--topic", "a", "--to", at); !strings.HasSuffix(strings.Join(strings.Fields(got), " "), "a 0 - 1") {
 		t.Errorf("reset-offsets printed %q", got)
 	}
-	if _, _, err := s.try("", "topic", "trim", "a", "--before", "2999-01-01"); !isUsage(err) {
+	if _, _, err := s.try("", "topic", "trim", "a", "--before", "2999-01-01"); !cli.IsUsage(err) {
 		t.Errorf("trim before a time in the future: %v", err)
 	}
 	s.run("topic", "trim", "a", "--before", at)
 	if got := s.run("consume", "a", "-e", "--from", "start"); got != "1\n2\n" {
 		t.Errorf("after trim the topic has %q", got)
-	}
-}
-
-func TestOffsetOfTheSizeOfATimeIsTaken(t *testing.T) {
-	now := time.Now()
-	target, err := parseReset("--to", fmt.Sprint(now.Unix()), now)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := ranges{target: target, ends: kadm.ListedOffsets{"a": {0: {Offset: now.Unix() + 5}}}}
-	if at, err := r.find("a", 0, 0), r.check(io.Discard); at != now.Unix() || err != nil {
-		t.Errorf("got %d, %v", at, err)
 	}
 }
 

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"millrace/tools/millrace/cli"
 )
 
 func TestProduceWritesWholeFilesAndOtherDelimiters(t *testing.T) {
@@ -28,7 +30,7 @@ func TestProduceWritesWholeFilesAndOtherDelimiters(t *testing.T) {
 		}
 	}
 	for _, args := range []string{"x --file " + file, "--file " + file + ".missing", "x --delimiter ;", `--delimiter \q`, "--json --file -", "--file - --file -"} {
-		if _, _, err := s.try("", strings.Fields("produce a "+args)...); !isUsage(err) {
+		if _, _, err := s.try("", strings.Fields("produce a "+args)...); !cli.IsUsage(err) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}

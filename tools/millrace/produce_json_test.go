@@ -1,14 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/internal/partitioner"
@@ -69,65 +64,8 @@ func TestProduceChoosesKeysAndPartitions(t *testing.T) {
 		}
 	}
 	for _, args := range []string{"x --key k --key-separator :", "--json --key k", "x -f csv", "x --partitioner md5", "x --partitioner crc32 -p 1", `--json {"value":1} x`} {
-		if _, _, err := s.try("", strings.Fields("produce t0 "+args)...); !isUsage(err) {
+		if _, _, err := s.try("", strings.Fields("produce t0 "+args)...); !cli.IsUsage(err) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}
-}
-
-var jsonLines = map[string]string{
-	`{"key": 7, "value": {"a": [1, 2.50]}}`:                                `"7" "{\"a\": [1, 2.50]}" []`,
-	`{"value": "v", "headers": {"b": "1", "a": null, "b": 2}}`:             `"" "v" [{"b" "1"} {"a" ""} {"b" "2"}]`,
-	`{"ts": 5.0, "partition": "1", "headers": ["a", "1"], "payload": "v"}`: `"" "v" [{"a" "1"}]`,
-	`{"value": "\ud83d\udd11\uFFFD", "timestamp": "2026-12-26T13:00Z"}`:    `"" "🔑` + "\ufffd" + `" []`,
-}
-
-func TestJSONLinesAsPeopleWriteThem(t *testing.T) {
-	for line, want := range jsonLines {
-		r, err := parseJSONRecord([]byte(line))
-		if err != nil {
-			t.Errorf("%s: %v", line, err)
-		} else if got := fmt.Sprintf("%q %q %q", r.Key, r.Value, r.Headers); got != want {
-			t.Errorf("%s: %s, want %s", line, got, want)
-		}
-	}
-	for _, c := range [][2]string{
-		{`{`, "jq -c"},
-		{`[{"value": 1}]`, "turns a list into lines"},
-		{`{"id": 1}`, `unknown field "id"`},
-		{`{"key": "k"}`, "tombstone"},
-		{`{"value": 1, "payload": 2}`, "twice"},
-		{"{\"value\": \"\xe4\"}", "not UTF-8"},
-		{`{"value": "\udc80"}`, "surrogate"},
-		{`{"value": "?", "value_encoding": "base64"}`, "not base64"},
-		{`{"value": "ff", "value_encoding": "hex"}`, `"hex"`},
-		{`{"value": 1, "headers": ["a"]}`, "headers that are neither"},
-		{`{"value": 1, "headers": [{"value": 1}]}`, "without a key"},
-		{`{"value": 1, "timestamp": 1798290000000000}`, "milliseconds"},
-		{`{"value": 1, "timestamp": "01/02/2026"}`, "ambiguous"},
-		{`{"value": 1, "partition": -2}`, "partition"},
-	} {
-		if _, err := parseJSONRecord([]byte(c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {
-			t.Errorf("%s: %v, want %q", c[0], err, c[1])
-		}
-	}
-}
-
-// FuzzJSONRecord checks that any bytes survive the way through JSON, and that any line is read without a panic.
-func FuzzJSONRecord(f *testing.F) {
-	for line := range jsonLines {
-		f.Add([]byte(line), []byte("\xff\\ufffd\u2028"))
-	}
-	f.Fuzz(func(t *testing.T, a, b []byte) {
-		_, _ = parseJSONRecord(a)
-		a, b = append([]byte{}, a...), append([]byte{}, b...)
-		want := &kgo.Record{Key: a, Value: b, Timestamp: time.UnixMilli(int64(len(a))), Headers: []kgo.RecordHeader{{Key: string(b), Value: a}, {Key: string(a)}}}
-		line, err := json.Marshal(newJSONRecord(want))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := parseJSONRecord(line); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s was read as %+v, %v", line, got, err)
-		}
-	})
 }

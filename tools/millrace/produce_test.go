@@ -5,32 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// TestInterruptEndsTheInput: also when it comes while a record is handed over and the next line waits.
-func TestInterruptEndsTheInput(t *testing.T) {
-	for range 100 {
-		ctx, cancel := context.WithCancel(t.Context())
-		err := eachLine(ctx, strings.NewReader(strings.Repeat("line\n", 1000)), "", io.Discard, func(string) error {
-			cancel()
-			for range 100 {
-				runtime.Gosched() // the reader hears of it first
-			}
-			return nil
-		})
-		if err == nil {
-			t.Fatal("all was read, it says")
-		}
-	}
-}
+	"millrace/tools/millrace/cli"
+)
 
 func TestInterruptedProduceFailsWithoutAllAcknowledgements(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
@@ -51,45 +34,6 @@ func TestInterruptedProduceFailsWithoutAllAcknowledgements(t *testing.T) {
 	}
 }
 
-func TestLinesAsFilesHaveThem(t *testing.T) {
-	long := strings.Repeat("x", lineMax/4)
-	for _, c := range []struct {
-		input string
-		want  []string
-		err   string
-	}{
-		{"a\nb", []string{"a", "b"}, ""},
-		{"a\r\n\r\nb\r\n", []string{"a", "", "b"}, ""},
-		{"\ufeffa\n\ufeffb\n", []string{"a", "\ufeffb"}, ""},
-		{"", nil, ""},
-		{"\ufeffa\r\rü\r", []string{"a", "", "ü"}, ""},
-		{"Gr\xfc\xdfe aus Bonn\rb", []string{"Gr\xfc\xdfe aus Bonn", "b"}, ""},
-		{`{"value":1}` + "\r" + `{"value":2}`, []string{`{"value":1}`, `{"value":2}`}, ""},
-		{strings.Repeat(long+"\r", 5), slices.Repeat([]string{long}, 5), ""},
-		{"a\rb\n", []string{"a\rb"}, ""},
-		{"a\nb\rc\rd", []string{"a", "b\rc\rd"}, ""},
-		{"\x00a\rb", []string{"\x00a\rb"}, ""},
-		{"\xf0\r\x9a", []string{"\xf0\r\x9a"}, ""},
-		{"{\r\"value\":1}", []string{"{\r\"value\":1}"}, ""},
-		{"\xff\xfea\x00\n\x00", nil, "UTF-16"},
-		{"a\n" + strings.Repeat("x", lineMax+1) + "\nb\n", []string{"a"}, "line 2 of the input has more than 16 MiB"},
-		{"a\nstop\nb\n", []string{"a"}, "line 2 of the input has a reason: the lines before it were sent"},
-		{"stop\n", nil, "line 1 of the input has a reason: nothing was sent"},
-	} {
-		var got []string
-		err := eachLine(t.Context(), strings.NewReader(c.input), "", io.Discard, func(line string) error {
-			if line == "stop" {
-				return errors.New("a reason")
-			}
-			got = append(got, line)
-			return nil
-		})
-		if !slices.Equal(got, c.want) || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%.20q: %.40q, %v", c.input, got, err)
-		}
-	}
-}
-
 func TestLineWithoutTheSeparatorStops(t *testing.T) {
 	s := newShell(t)
 	s.run("topic", "create", "a", "-r", "1", "-p", "1")
@@ -105,7 +49,7 @@ func TestLineWithoutTheSeparatorStops(t *testing.T) {
 		}
 	}
 	for _, record := range []string{"plain", ""} {
-		if _, _, err := s.try("", "produce", "a", "k:v", record, "--key-separator", ":"); !isUsage(err) {
+		if _, _, err := s.try("", "produce", "a", "k:v", record, "--key-separator", ":"); !cli.IsUsage(err) {
 			t.Errorf("the argument %q: %v", record, err)
 		}
 	}
@@ -146,18 +90,5 @@ func TestTimeoutNamesARefusalWithoutAMessage(t *testing.T) {
 	answer.ErrorCode = kerr.NotEnoughReplicas.Code
 	if _, _, err := refusing(t, answer).try("", "produce", "a", "x", "--timeout", "2s"); !errors.Is(err, kerr.NotEnoughReplicas) {
 		t.Errorf("the error is %v", err)
-	}
-}
-
-func TestFramesAreCutFromAnyPieces(t *testing.T) {
-	stream := []byte("\x00\x00\x00\x03abc\x00\x00\x00\x00\x00\x00\x00\x06defghi")
-	for size := 1; size <= len(stream); size++ {
-		f, got := newFrames(4), []string(nil)
-		for piece := range slices.Chunk(stream, size) {
-			f.add(piece, func(frame []byte) { got = append(got, string(frame)) })
-		}
-		if !slices.Equal(got, []string{"abc", "", "defg"}) {
-			t.Errorf("pieces of %d: %q", size, got)
-		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"millrace/broker/config/clientconfig"
 	"millrace/tools/millrace/bench"
+	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/connect"
 )
 
 // neededRight is an operation that a command does on resources of a kind.
@@ -137,6 +139,7 @@ type missingRight struct {
 }
 
 func (e *missingRight) Error() string { return e.words }
+
 func (e *missingRight) Unwrap() error { return e.code }
 
 // explainRights has a command, and those below it, explain refusals for missing rights.
@@ -195,11 +198,11 @@ func explainRight(cmd *cobra.Command, args []string, needed []neededRight, err e
 	names := r.refusedNames(err, slices.Clone(r.names(cmd, args)))
 	what, flags := r.describe(names)
 	if group := groupsOf(cmd, args, needed); kind == kmsg.ACLResourceTypeTopic && r.operation == kmsg.ACLOperationRead && len(names) > 0 && group != "" {
-		flags = "--consume " + quoted(strings.Join(names, ",")) + " --group " + group
+		flags = "--consume " + cli.Quoted(strings.Join(names, ",")) + " --group " + group
 	}
 	who, user := "this principal", "USER"
 	if name := loginOf(cmd); name != "" {
-		who, user = name, quoted(name)
+		who, user = name, cli.Quoted(name)
 	}
 	return &missingRight{code, fmt.Sprintf("%s lacks the permission %s on %s (%s); this command grants it: millrace acl allow %s %s", who, r.operation, what, code.Message, user, flags)}
 }
@@ -208,7 +211,7 @@ func explainRight(cmd *cobra.Command, args []string, needed []neededRight, err e
 func groupsOf(cmd *cobra.Command, args []string, needed []neededRight) string {
 	for _, r := range needed {
 		if r.kind == kmsg.ACLResourceTypeGroup {
-			return quoted(strings.Join(r.names(cmd, args), ","))
+			return cli.Quoted(strings.Join(r.names(cmd, args), ","))
 		}
 	}
 	return ""
@@ -250,7 +253,7 @@ func (r *neededRight) describe(names []string) (what, flags string) {
 	if len(names) == 0 {
 		return "a " + kind, flag + " NAME" + operation
 	}
-	return kind + " " + strings.Join(names, ", "), flag + " " + quoted(strings.Join(names, ",")) + operation
+	return kind + " " + strings.Join(names, ", "), flag + " " + cli.Quoted(strings.Join(names, ",")) + operation
 }
 
 // loginOf returns the name that a command's client has at the broker; empty if only the broker knows it.
@@ -259,19 +262,9 @@ func loginOf(cmd *cobra.Command) string {
 	if file == "" {
 		return clientconfig.Anonymous
 	}
-	settings, _, err := readClientSettings(commandConfigFlag, file)
+	settings, _, err := connect.ReadClientSettings(connect.CommandConfigFlag, file)
 	if err != nil {
 		return "" // it was changed meanwhile
 	}
 	return settings.User
 }
-
-// quoted is a word for a shell.
-func quoted(word string) string {
-	if word == "" || plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
-
-var plainWord = regexp.MustCompile(`^[a-zA-Z0-9._,:=/@+-]+$`)

@@ -8,6 +8,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/cluster"
+	"millrace/tools/millrace/command/connect"
+	"millrace/tools/millrace/command/datadir"
+	"millrace/tools/millrace/command/group"
+	"millrace/tools/millrace/command/mirror"
+	"millrace/tools/millrace/command/records"
+	"millrace/tools/millrace/command/security"
+	"millrace/tools/millrace/command/settings"
+	"millrace/tools/millrace/command/topic"
+	"millrace/tools/millrace/command/watch"
 	"millrace/tools/millrace/internal/commandline"
 	"millrace/tools/millrace/server"
 )
@@ -15,7 +25,7 @@ import (
 // newRootCommand builds the tree of commands. The server's flags belong to the root and to standalone
 // alike (they are the same variables), so they may stand before or after the subcommand.
 func newRootCommand() *cobra.Command {
-	servers := server.NewCommands(server.Users{Exist: usersExist, SetPassword: setPassword})
+	servers := server.NewCommands(server.Users{Exist: security.UsersExist, SetPassword: security.SetPassword})
 	servers.Release = version
 	root := &cobra.Command{
 		Use:   "millrace",
@@ -35,7 +45,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 			return servers.RunStandalone(cmd)
 		},
 	}
-	root.SetCompletionCommandGroupID(groupMachine)
+	root.SetCompletionCommandGroupID(cli.GroupMachine)
 	root.SuggestionsMinimumDistance = 2
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(flagError)
@@ -44,21 +54,21 @@ The shell can complete commands, topics and groups: source <(millrace completion
 	root.Flags().Bool("version", false, "print the version")
 
 	root.AddGroup(
-		&cobra.Group{ID: groupServer, Title: "Server:"},
-		&cobra.Group{ID: groupClient, Title: "Clients (any Kafka-compatible broker):"},
-		&cobra.Group{ID: groupCluster, Title: "Cluster (over a node's admin address):"},
-		&cobra.Group{ID: groupSecurity, Title: "Users, ACLs and quotas (over a broker's socket, or as a client):"},
-		&cobra.Group{ID: groupMigration, Title: "Migration and tuning (Millrace only, over a broker's socket, or as a client):"},
-		&cobra.Group{ID: groupMachine, Title: "This machine and its data:"},
+		&cobra.Group{ID: cli.GroupServer, Title: "Server:"},
+		&cobra.Group{ID: cli.GroupClient, Title: "Clients (any Kafka-compatible broker):"},
+		&cobra.Group{ID: cli.GroupCluster, Title: "Cluster (over a node's admin address):"},
+		&cobra.Group{ID: cli.GroupSecurity, Title: "Users, ACLs and quotas (over a broker's socket, or as a client):"},
+		&cobra.Group{ID: cli.GroupMigration, Title: "Migration and tuning (Millrace only, over a broker's socket, or as a client):"},
+		&cobra.Group{ID: cli.GroupMachine, Title: "This machine and its data:"},
 	)
 	root.AddCommand(
-		servers.Standalone(groupServer), servers.RaftCluster(groupServer),
-		newBenchCommand(), newProducersCommand(), newClientsCommand(), newTopicCommand(), newGroupCommand(), newTxnCommand(), newConfigCommand(), newProduceCommand(), newConsumeCommand(),
-		newClusterCommand(), newTierCommand(),
-		newUserCommand(), newACLCommand(), newQuotaCommand(),
-		newMirrorCommand(),
-		newSetupCommand(), newCertCommand(),
-		servers.Doctor(groupMachine), newLogCommand(), newDiskCommand(), newPageCommand(),
+		servers.Standalone(cli.GroupServer), servers.RaftCluster(cli.GroupServer),
+		watch.NewBenchCommand(), watch.NewProducersCommand(), watch.NewClientsCommand(), topic.NewCommand(), group.NewCommand(), group.NewTxnCommand(), settings.NewCommand(), records.NewProduceCommand(), records.NewConsumeCommand(),
+		cluster.NewCommand(), cluster.NewTierCommand(),
+		security.NewUserCommand(), security.NewACLCommand(), security.NewQuotaCommand(),
+		mirror.NewCommand(),
+		security.NewSetupCommand(), security.NewCertCommand(),
+		servers.Doctor(cli.GroupMachine), datadir.NewLogCommand(), cluster.NewDiskCommand(), watch.NewPageCommand(),
 		newVersionCommand(),
 	)
 	explainRights(root)
@@ -77,7 +87,7 @@ The shell can complete commands, topics and groups: source <(millrace completion
 		if err := refuseStrayFlags(root, cmd); err != nil {
 			return err
 		}
-		preferTypedFlags(cmd.Flags())
+		connect.PreferTypedFlags(cmd.Flags())
 		if err := server.FollowImageConfig(cmd.Flags()); err != nil {
 			return err
 		}
@@ -101,7 +111,7 @@ func execute(ctx context.Context, root *cobra.Command, args []string) (*cobra.Co
 		return line.Command, err
 	}
 	for _, notice := range line.Notices {
-		notef(root.ErrOrStderr(), "%s", notice)
+		cli.Notef(root.ErrOrStderr(), "%s", notice)
 	}
 	root.SetArgs(append([]string{}, line.Args...)) // cobra would replace nil by the arguments of the process
 	cmd, err := root.ExecuteContextC(ctx)
@@ -119,20 +129,11 @@ func execute(ctx context.Context, root *cobra.Command, args []string) (*cobra.Co
 func refuseStrayFlags(root, cmd *cobra.Command) (err error) {
 	root.Flags().Visit(func(f *pflag.Flag) {
 		if err == nil && cmd.Flags().Lookup(f.Name) != f {
-			err = usagef("--%s before a command is for the server; the flags of %q go after the command", f.Name, cmd.CommandPath())
+			err = cli.Usagef("--%s before a command is for the server; the flags of %q go after the command", f.Name, cmd.CommandPath())
 		}
 	})
 	return err
 }
-
-const (
-	groupServer    = "server"
-	groupClient    = "client"
-	groupCluster   = "cluster"
-	groupSecurity  = "security"
-	groupMigration = "migration"
-	groupMachine   = "machine"
-)
 
 // rootArgs turns an unknown subcommand into a usage error that names the nearest known one.
 func rootArgs(cmd *cobra.Command, args []string) error {
@@ -140,10 +141,10 @@ func rootArgs(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if cli.IsConfigFile(args[0]) {
-		return usagef("unknown command %q; a configuration file is --config %s", args[0], args[0])
+		return cli.Usagef("unknown command %q; a configuration file is --config %s", args[0], args[0])
 	}
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		return usagef("unknown command %q; did you mean %q?", args[0], near[0])
+		return cli.Usagef("unknown command %q; did you mean %q?", args[0], near[0])
 	}
-	return usagef("unknown command %q", args[0])
+	return cli.Usagef("unknown command %q", args[0])
 }

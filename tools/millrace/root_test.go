@@ -19,13 +19,13 @@ func TestServerFlagsStandBeforeAndAfterTheSubcommand(t *testing.T) {
 	} {
 		root := newRootCommand()
 		root.SetArgs(args)
-		if err := root.ExecuteContext(t.Context()); !isUsage(err) || !strings.Contains(err.Error(), "magic") {
+		if err := root.ExecuteContext(t.Context()); !cli.IsUsage(err) || !strings.Contains(err.Error(), "magic") {
 			t.Errorf("%v: %v", args, err)
 		}
 	}
 	root := newRootCommand()
 	root.SetArgs([]string{"standalon"})
-	if err := root.ExecuteContext(t.Context()); !isUsage(err) || !strings.Contains(err.Error(), `"standalone"`) {
+	if err := root.ExecuteContext(t.Context()); !cli.IsUsage(err) || !strings.Contains(err.Error(), `"standalone"`) {
 		t.Errorf("a misspelt command: %v", err)
 	}
 }
@@ -34,7 +34,7 @@ func TestAConfigurationFileAsArgumentIsTold(t *testing.T) {
 	for _, args := range [][]string{{"standalone", "server.properties"}, {"server.properties"}, {"raft-cluster", "/etc/kafka/server.properties"}} {
 		root := newRootCommand()
 		root.SetArgs(args)
-		if err := root.ExecuteContext(t.Context()); !isUsage(err) || !strings.Contains(err.Error(), "--config "+args[len(args)-1]) {
+		if err := root.ExecuteContext(t.Context()); !cli.IsUsage(err) || !strings.Contains(err.Error(), "--config "+args[len(args)-1]) {
 			t.Errorf("%v: %v", args, err)
 		}
 	}
@@ -95,7 +95,7 @@ func TestRefusedNodeIsNotStartedAgain(t *testing.T) {
 
 func TestAMistypedCertificateDirectoryIsNotCreated(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if _, _, err := tryCommand(t, "cert", "create", "--host", "a", "--certs=~/certs"); !isUsage(err) {
+	if _, _, err := tryCommand(t, "cert", "create", "--host", "a", "--certs=~/certs"); !cli.IsUsage(err) {
 		t.Errorf("certificates below ~: %v", err)
 	}
 	if made := must.Get(os.ReadDir(".")); len(made) != 0 {

@@ -17,6 +17,8 @@ import (
 	"millrace/internal/testkit/teardown"
 	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/security"
 	"millrace/tools/millrace/server"
 )
 
@@ -124,7 +126,7 @@ func TestUsersAndRightsAreGivenOverTheSocket(t *testing.T) {
 
 	run("user", "disconnect", "bob")
 	refused("unknown user", "user", "disconnect", "carol")
-	if _, _, err := (shell{t, "localhost:1"}).try("", "user", "disconnect", "bob"); !isUsage(err) || !strings.Contains(err.Error(), "on the machine of any broker") {
+	if _, _, err := (shell{t, "localhost:1"}).try("", "user", "disconnect", "bob"); !cli.IsUsage(err) || !strings.Contains(err.Error(), "on the machine of any broker") {
 		t.Errorf("a broker elsewhere: %v", err)
 	}
 	if out, errs, err := try("", "quota", "throttled"); err != nil || out != "" || !strings.Contains(errs, "no client is throttled") {
@@ -145,11 +147,11 @@ func TestUsersOfABrokerThatTakesOneMechanismAtATime(t *testing.T) {
 	client := must.Get(kgo.NewClient(kgo.SeedBrokers(s.seeds)))
 	defer client.Close()
 	s.run("user", "add", "alice")
-	if users := must.Get(describeUsers(t.Context(), client, "alice")); len(users) != 1 || len(users[0].CredentialInfos) != 2 {
+	if users := must.Get(security.DescribeUsers(t.Context(), client, "alice")); len(users) != 1 || len(users[0].CredentialInfos) != 2 {
 		t.Errorf("the users are %+v", users)
 	}
 	s.run("user", "delete", "alice")
-	if users := must.Get(describeUsers(t.Context(), client, "alice")); len(users) != 0 {
+	if users := must.Get(security.DescribeUsers(t.Context(), client, "alice")); len(users) != 0 {
 		t.Errorf("after the deletion the users are %+v", users)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"millrace/internal/testkit/teardown"
 	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/cli"
 )
 
 // localBroker is a standalone broker with a socket and an admin address, as the server starts it.
@@ -84,7 +85,7 @@ func TestTheCommandLineChoosesTheBrokerBeforeTheEnvironment(t *testing.T) {
 		{"user", "add", "refused", "-b", other.kafka, "--data-dir", named.dir},
 		{"user", "disconnect", "by-dir", "-b", named.kafka},
 	} {
-		if _, _, err := tryCommand(t, args...); !isUsage(err) {
+		if _, _, err := tryCommand(t, args...); !cli.IsUsage(err) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}
@@ -132,7 +133,7 @@ func TestTheCommandLineChoosesTheClusterBeforeTheEnvironment(t *testing.T) {
 			t.Errorf("%s:\n%s", flags, out)
 		}
 	}
-	if _, _, err := tryCommand(t, "cluster", "finalize", "--data-dir", namedDir, "--admin-addr", other.URL); !isUsage(err) {
+	if _, _, err := tryCommand(t, "cluster", "finalize", "--data-dir", namedDir, "--admin-addr", other.URL); !cli.IsUsage(err) {
 		t.Errorf("flags for two clusters: %v", err)
 	}
 	named.Close()
@@ -144,29 +145,8 @@ func TestTheCommandLineChoosesTheClusterBeforeTheEnvironment(t *testing.T) {
 func TestFlagsThatContradictEachOtherAreRefused(t *testing.T) {
 	s := newShell(t)
 	for _, args := range []string{"produce a x --json --format text", "consume a --from-beginning --from end"} {
-		if _, _, err := s.try("", strings.Fields(args)...); !isUsage(err) || !strings.Contains(err.Error(), "differ") {
+		if _, _, err := s.try("", strings.Fields(args)...); !cli.IsUsage(err) || !strings.Contains(err.Error(), "differ") {
 			t.Errorf("%s: %v", args, err)
-		}
-	}
-}
-
-func TestListsOfAddressesAsPeopleTypeThem(t *testing.T) {
-	lists := map[string]string{
-		"a:1, b":                      "a:1 b:9092",
-		"a:1;b:2 c:3,":                "a:1 b:2 c:3",
-		"SASL_SSL://a:1,kafka://b:2/": "a:1 b:2",
-		"::1,[::1],[::1]:1,:2":        "[::1]:9092 [::1]:9092 [::1]:1 :2",
-		"[a:1, b:2]":                  "",
-		"'a:1'":                       "",
-		`"SSL://a:1"`:                 "",
-		"a:1 # production":            "",
-		"a:1:b:2":                     "",
-		" ,":                          "",
-	}
-	for list, want := range lists {
-		got, err := brokerAddresses("-b", []string{list})
-		if strings.Join(got, " ") != want || isUsage(err) != (want == "") {
-			t.Errorf("%q: %q, %v", list, got, err)
 		}
 	}
 }

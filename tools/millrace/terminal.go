@@ -2,26 +2,20 @@ package main
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"millrace/internal/printable"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/command/mirror"
 )
 
 // escapeOutput makes both outputs of a command escape control characters. JSON and records go through printable.Exact.
-// Line feeds and tabs pass, so text with a name in it is printed by a table, linef, notef or errorText.
+// Line feeds and tabs pass, so text with a name in it is printed by a cli.Table, cli.Linef, cli.Notef or errorText.
 func escapeOutput(cmd *cobra.Command) {
 	cmd.SetOut(printable.NewWriter(cmd.OutOrStdout()))
 	cmd.SetErr(printable.NewWriter(cmd.ErrOrStderr()))
-}
-
-// linef prints exactly one line, whatever its arguments contain.
-func linef(w io.Writer, format string, args ...any) {
-	fmt.Fprintln(w, printable.Escape(fmt.Sprintf(format, args...)))
 }
 
 // errorText returns the escaped text of an error, with one line for each of the errors that were joined in it. Only a
@@ -30,7 +24,7 @@ func errorText(err error) string {
 	text := err.Error()
 	var causes []error
 	switch e := any(err).(type) {
-	case mirrorRefusal, *admin.Refusal:
+	case mirror.Refusal, *admin.Refusal:
 		lines := strings.Split(text, "\n")
 		for i := range lines {
 			lines[i] = printable.Escape(lines[i])

@@ -8,6 +8,7 @@ import (
 
 	"millrace/internal/printable"
 	"millrace/tools/millrace/admin"
+	"millrace/tools/millrace/cli"
 )
 
 const (
@@ -56,7 +57,7 @@ func TestOutputWithoutItsOwnEscapingIsEscapedToo(t *testing.T) {
 	escapeOutput(cmd)
 	fmt.Fprintln(cmd.OutOrStdout(), "\x1b]0;title\a")
 	fmt.Fprintln(cmd.ErrOrStderr(), "\r")
-	if err := writeJSON(cmd.OutOrStdout(), "\x7f"); err != nil || out.String() != `\x1b]0;title\a`+"\n"+`\r`+"\n\"\x7f\"\n" {
+	if err := cli.WriteJSON(cmd.OutOrStdout(), "\x7f"); err != nil || out.String() != `\x1b]0;title\a`+"\n"+`\r`+"\n\"\x7f\"\n" {
 		t.Errorf("%q, %v", out.String(), err)
 	}
 }
@@ -65,7 +66,7 @@ func TestErrorsHaveOneLineForEachCause(t *testing.T) {
 	named := errors.New(hostileName)
 	for want, err := range map[string]error{
 		escapedName: named,
-		escapedName + ": x\n" + escapedName + "!": usagef("%s: %w!", hostileName, errors.Join(errors.New("x"), named)),
+		escapedName + ": x\n" + escapedName + "!": cli.Usagef("%s: %w!", hostileName, errors.Join(errors.New("x"), named)),
 		escapedName + "; " + escapedName:          fmt.Errorf("%w; %w", named, named),
 		"refused: first\n  second" + `\a`:         fmt.Errorf("refused: %w", &admin.Refusal{Code: 409, Text: "first\nsecond\a"}),
 	} {

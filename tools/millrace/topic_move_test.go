@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -11,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/millrace/cli"
 )
 
 // newShellOf is a shell whose fake brokers answer some requests as told.
@@ -28,18 +29,6 @@ func newShellOf(t *testing.T, control map[kmsg.Key]func(kmsg.Request) (kmsg.Resp
 		})
 	}
 	return shell{t, strings.Join(c.ListenAddrs(), ",")}
-}
-
-func TestReplicaLists(t *testing.T) {
-	got, err := parseReplicas(" 0:1,2,3; 1: 2,3,1;")
-	if err != nil || !maps.EqualFunc(got, map[int32][]int32{0: {1, 2, 3}, 1: {2, 3, 1}}, slices.Equal) {
-		t.Errorf("%v, %v", got, err)
-	}
-	for _, bad := range []string{"1,2,3", "0:", "0:1,x", "x:1", "0:1;0:2", "0:1,1", ";", "-1:2", "0:-1"} {
-		if _, err := parseReplicas(bad); !isUsage(err) {
-			t.Errorf("%q: %v", bad, err)
-		}
-	}
 }
 
 func TestTopicReassignMovesShowsAndCancels(t *testing.T) {
@@ -90,7 +79,7 @@ func TestTopicReassignMovesShowsAndCancels(t *testing.T) {
 	if len(asked) != 1 || asked[0].Partition != 1 || asked[0].Replicas != nil {
 		t.Errorf("cancelled %+v", asked)
 	}
-	if _, _, err := s.try("", "topic", "reassign", "a", "--cancel", "--replicas", "0:1"); !isUsage(err) {
+	if _, _, err := s.try("", "topic", "reassign", "a", "--cancel", "--replicas", "0:1"); !cli.IsUsage(err) {
 		t.Errorf("both: %v", err)
 	}
 	if _, _, err := s.try("", "topic", "reassign", "none", "--replicas", "0:1"); err == nil || !strings.Contains(err.Error(), "none: UNKNOWN_TOPIC") {

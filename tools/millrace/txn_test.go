@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/millrace/cli"
 )
 
 // openTransaction leaves a transaction open that has written a record.
@@ -36,7 +38,7 @@ func TestTransactionsAreListedDescribedAndAborted(t *testing.T) {
 	if out := s.run("txn", "list", "--state", "empty, ongoing"); !strings.Contains(out, "Ongoing") {
 		t.Errorf("states in lower case list\n%s", out)
 	}
-	if _, _, err := s.try("", "txn", "list", "--state", "Ongoin"); !isUsage(err) || !strings.Contains(err.Error(), "did you mean Ongoing?") {
+	if _, _, err := s.try("", "txn", "list", "--state", "Ongoin"); !cli.IsUsage(err) || !strings.Contains(err.Error(), "did you mean Ongoing?") {
 		t.Errorf("a mistyped state: %v", err)
 	}
 	if out := s.run("txn", "list", "--state", "Ongoing"); !strings.Contains(out, "tx") || !strings.Contains(out, "Ongoing") {

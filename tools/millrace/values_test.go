@@ -1,25 +1,26 @@
 package main
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
+
+	"millrace/tools/millrace/cli"
 )
 
 func TestDurationsTakeBareNumbers(t *testing.T) {
 	for text, want := range map[string]time.Duration{"30": 30 * time.Second, "30s": 30 * time.Second, "0.5": 500 * time.Millisecond, "1m30s": 90 * time.Second} {
-		var s seconds
+		var s cli.Seconds
 		if err := s.Set(text); err != nil || time.Duration(s) != want {
 			t.Errorf("%s: %v, %v", text, time.Duration(s), err)
 		}
 	}
-	var m milliseconds
+	var m cli.Milliseconds
 	if err := m.Set("5"); err != nil || time.Duration(m) != 5*time.Millisecond {
 		t.Errorf("5: %v, %v", time.Duration(m), err)
 	}
 	for _, text := range []string{"", "x", "-1", "NaN", "1e300"} {
-		if new(seconds).Set(text) == nil || new(milliseconds).Set(text) == nil {
+		if new(cli.Seconds).Set(text) == nil || new(cli.Milliseconds).Set(text) == nil {
 			t.Errorf("%q is taken for a duration", text)
 		}
 	}
@@ -27,30 +28,19 @@ func TestDurationsTakeBareNumbers(t *testing.T) {
 
 func TestSizesTakeUnits(t *testing.T) {
 	for text, want := range map[string]int64{"0": 0, "17": 17, "4KiB": 4096, "64m": 64 << 20, "1 GiB": 1 << 30, "2gb": 2 << 30} {
-		var b byteSize
+		var b cli.ByteSize
 		if err := b.Set(text); err != nil || int64(b) != want {
 			t.Errorf("%s: %d, %v", text, int64(b), err)
 		}
-		var again byteSize
+		var again cli.ByteSize
 		if err := again.Set(b.String()); err != nil || again != b {
 			t.Errorf("%s prints as %s, which reads as %d", text, b.String(), again)
 		}
 	}
 	for _, text := range []string{"", "x", "-1", "1TiBs", "9999999999GiB"} {
-		if new(byteSize).Set(text) == nil {
+		if new(cli.ByteSize).Set(text) == nil {
 			t.Errorf("%q is taken for a size", text)
 		}
-	}
-}
-
-func TestAgesAndDaysTakeUnits(t *testing.T) {
-	var a age
-	var d days
-	if err := errors.Join(a.Set("-1d"), d.Set("2w")); err != nil || time.Duration(a) != -24*time.Hour || d != 14 {
-		t.Errorf("%v, %v, %v", &a, d, err)
-	}
-	if a.Set("20") == nil || d.Set("36h") == nil {
-		t.Error("an age without a unit, or a part of a day, is accepted")
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 )
@@ -24,4 +25,9 @@ func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, 
 func IsUsage(err error) bool {
 	_, ok := errors.AsType[*usageError](err)
 	return ok
+}
+
+// Interrupted returns the error for an interrupted wait. The operation itself continues.
+func Interrupted(ctx context.Context) error {
+	return fmt.Errorf("the command has stopped waiting, but the operation goes on: %w", ctx.Err())
 }

@@ -7,6 +7,7 @@ import (
 	"millrace/internal/printable"
 )
 
+// WriteJSON prints a value as JSON.
 func WriteJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(printable.Exact(w))
 	enc.SetIndent("", "  ")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"millrace/tools/millrace/units"
@@ -69,5 +70,41 @@ func (b *ByteSize) String() string {
 func (b *ByteSize) Set(text string) error {
 	n, err := units.Size(text)
 	*b = ByteSize(n)
+	return err
+}
+
+// Age is a flag value: a duration that needs a unit. A negative one lies in the future.
+type Age time.Duration
+
+func (a *Age) String() string { return time.Duration(*a).String() }
+
+func (a *Age) Type() string { return "duration" }
+
+func (a *Age) Set(text string) error {
+	length, negative := strings.CutPrefix(text, "-")
+	d, err := units.Duration(length)
+	if *a = Age(d); negative {
+		*a = -*a
+	}
+	return err
+}
+
+// Days is a flag value: a number of days, or a duration of whole days (12w).
+type Days int
+
+func (d *Days) String() string { return strconv.Itoa(int(*d)) }
+
+func (d *Days) Type() string { return "days" }
+
+func (d *Days) Set(text string) error {
+	if n, err := strconv.ParseInt(text, 0, 0); err == nil {
+		*d = Days(n)
+		return nil
+	}
+	length, err := units.Duration(text)
+	if err == nil && length%units.Day != 0 {
+		err = fmt.Errorf("%q is not a whole number of days", text)
+	}
+	*d = Days(length / units.Day)
 	return err
 }

@@ -1,0 +1,2 @@
+// Package mirror has the commands of millrace mirror.
+package mirror

@@ -1,0 +1,2 @@
+// Package records has millrace produce and millrace consume.
+package records

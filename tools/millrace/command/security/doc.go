@@ -1,0 +1,2 @@
+// Package security has the commands for users, ACLs, quotas and certificates, and millrace setup.
+package security

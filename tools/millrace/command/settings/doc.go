@@ -1,0 +1,2 @@
+// Package settings has the commands of millrace config.
+package settings

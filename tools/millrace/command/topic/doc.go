@@ -1,0 +1,2 @@
+// Package topic has the commands of millrace topic.
+package topic
