@@ -149,11 +149,11 @@ short-tests:
 # make test and make check share the short tests between them.
 first-tests:
 	@$(MAKE) --no-print-directory short-tests PKGS="$$(GO='$(GO)' tools/dev/first-packages.sh)"
-	@$(APART) ./broker env $(TEST) -short -timeout 15m -run '$(MANY_CORES_SAMPLE)'
+	@$(APART) '$(BROKER_TESTS)' env $(TEST) -short -timeout 15m -run '$(MANY_CORES_SAMPLE)'
 
 other-short-tests:
 	@$(MAKE) --no-print-directory short-tests PKGS="$$(GO='$(GO)' tools/dev/first-packages.sh --others)"
-	@$(APART) ./broker env $(TEST) -short -timeout 15m -skip '$(MANY_CORES_SAMPLE)'
+	@$(APART) '$(BROKER_TESTS)' env $(TEST) -short -timeout 15m -skip '$(MANY_CORES_SAMPLE)'
 
 long-tests: build
 	@tests=$$($(RUNGO) ./tools/test/longtests $$($(GO) list -f '{{.Dir}}' $(PKGS))) || exit 1; \
@@ -216,12 +216,14 @@ cluster-controls:
 sim-controls:
 	@$(APART) '$(filter $(SIMULATIONS),$(CONTROL_PKGS))' $(CONTROLS)
 
-# These tests of package broker are about the order of requests, the write path, reads and replication, where loops and shards meet.
+# The tests that drive whole brokers.
+BROKER_TESTS := ./broker/e2e ./broker
+# These of them are about the order of requests, the write path, reads and replication, where loops and shards meet.
 MANY_CORES_SAMPLE := Fetch|Produce|Request|Records|Batch|Threads|Drivers|Restart|Stop|Shutdown
 
 .PHONY: many-cores
 many-cores: build ## Run a sample of the broker's short tests and a chaos run with 16 event loops and 8 shards. FULL=1 runs all short tests.
-	TEST_MANY_CORES=1 $(if $(FULL),,$(MEMORY) env) $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip 'Release|Format|Hostile') ./broker
+	TEST_MANY_CORES=1 $(if $(FULL),,$(MEMORY) env) $(TEST) -count=1 -short -timeout 15m $(if $(FULL),,-run '$(MANY_CORES_SAMPLE)' -skip 'Release|Format|Hostile') $(BROKER_TESTS)
 	TEST_MANY_CORES=1 MILLRACE_BIN=$(CURDIR)/$(BIN) $(TEST) -count=1 -run '^TestAClusterThatIsTakenApart' ./tools/test/chaos
 
 .PHONY: arm64-build
@@ -270,7 +272,7 @@ kafka-sample: build
 
 RACE := CGO_ENABLED=1 $(GO) test -vet=off -race
 # CI runs the race detector on the parts in which threads meet. The slowest come first.
-RACE_SAMPLE := ./broker ./engine ./netpoll ./broker/replica/replication ./raft ./broker/api/coordinatorapi ./broker/cluster/heal ./broker/replica \
+RACE_SAMPLE := $(BROKER_TESTS) ./engine ./netpoll ./broker/replica/replication ./raft ./broker/api/coordinatorapi ./broker/cluster/heal ./broker/replica \
   ./raft/transport ./raft/controller ./engine/dirs ./engine/disk ./engine/internal/wakeup ./broker/request/audit ./broker/api/check ./broker/api/fetch ./broker/cluster/membership/... ./broker/mirror ./broker/tier
 
 .PHONY: race race-sample race-build

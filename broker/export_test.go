@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"millrace/broker/api/check"
 	"millrace/broker/api/produce"
 	"millrace/broker/coordinator/share"
 	"millrace/broker/coordinator/share/delivery"
@@ -25,7 +24,6 @@ import (
 const (
 	LatencyFetch         = latencyFetch
 	LatencyProduce       = latencyProduce
-	LoopBytesMax         = check.LoopBytesMax
 	MaxLargeTokens       = maxLargeTokens
 	ProducePartitionsMax = produce.PartitionsMax
 	ShareThrottleMax     = shareThrottleMax
@@ -33,7 +31,6 @@ const (
 )
 
 var (
-	Codecs         = codecs
 	ErrUnsupported = errUnsupported
 	OrEmpty        = orEmpty
 	ThrottleMillis = throttleMillis

@@ -2,11 +2,14 @@ package broker_test
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"millrace/engine"
 	"millrace/engine/format"
 	"millrace/engine/offline"
+	"millrace/internal/testkit/must"
 	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
 )
@@ -37,7 +40,7 @@ func TestRepairIsToldToTheCluster(t *testing.T) {
 	testcluster.ProduceN(t, f.Client(2), "whole", 0, 10)
 	f.StopNode(1)
 
-	hurtSegment(t, f.Nodes[1].Dir, "cut", 100)
+	must.OK(t, os.Truncate(must.Get(filepath.Glob(filepath.Join(f.Nodes[1].Dir, "logs", "cut-0.*", "*.log")))[0], 100))
 	if r := repairDir(t, f.Nodes[1].Dir); len(r.Lost) != 1 {
 		t.Fatalf("%+v", r)
 	}

@@ -137,3 +137,8 @@ func TestATurnOfRequestsCrossesThreadsOnce(t *testing.T) {
 		t.Errorf("%d kicks and posts for %d requests that came in one turn", n, requests)
 	}
 }
+
+// stillness is a task that holds up its loop until the channel is closed.
+type stillness chan struct{}
+
+func (s stillness) Run() { <-s }

@@ -8,7 +8,7 @@ shift 2
 [ ${#packages[@]} -gt 0 ] || { echo "apart.sh: no packages to test" >&2; exit 1; }
 busy=$("${GO:-go}" list "${simulations[@]}") && all=$("${GO:-go}" list "${packages[@]}") || exit 1
 # The slowest packages start first, so that none runs alone at the end.
-slowest='/(engine|broker|broker/mirror|broker/sim|tools/test/chaos|tools/millrace)$'
+slowest='/(engine|broker|broker/e2e|broker/mirror|broker/sim|tools/test/chaos|tools/millrace)$'
 all=$(grep -E "$slowest" <<<"$all"; grep -vE "$slowest" <<<"$all")
 mapfile -t first < <(grep -xF "$busy" <<<"$all")
 mapfile -t second < <(grep -vxF "$busy" <<<"$all")
