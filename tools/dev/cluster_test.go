@@ -33,6 +33,7 @@ func TestMakeClusterPassesItsArgumentsToTheNodes(t *testing.T) {
 			must.OK(t, os.MkdirAll(filepath.Join(dir, "tools/dev"), 0o755))
 			for name, text := range map[string][]byte{
 				"Makefile": must.Get(os.ReadFile("../../Makefile")), "tools/dev/cluster.sh": must.Get(os.ReadFile("cluster.sh")), "node": []byte(printingNode),
+				"tools/dev/ci.mk": must.Get(os.ReadFile("ci.mk")), "tools/dev/release.mk": must.Get(os.ReadFile("release.mk")),
 			} {
 				must.OK(t, os.WriteFile(filepath.Join(dir, name), text, 0o755))
 			}

@@ -1,2 +1,2 @@
-// Package dev has no code. Its folder has the scripts and the pinned tools that the Makefile runs, and their tests.
+// Package dev has no code. Its folder has the steps of CI and of a release, the scripts and the pinned tools that the Makefile runs, and their tests.
 package dev
