@@ -15,11 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// stillness is a task that holds up its loop until the channel is closed.
-type stillness chan struct{}
-
-func (s stillness) Run() { <-s }
-
 // Producers that wait for a follower are answered when timeout.ms is over, not when somebody sets the clock.
 func TestProducersWaitThroughAStepOfTheClock(t *testing.T) {
 	var clock simclock.Clock

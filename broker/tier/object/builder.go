@@ -67,9 +67,6 @@ func NewBuilder(key Key, o Options) *Builder {
 // End returns the offset after the last batch.
 func (b *Builder) End() int64 { return b.end }
 
-// Bytes returns the size of the batches.
-func (b *Builder) Bytes() int64 { return b.bytes }
-
 // Fits reports whether the object has room for a batch of this size.
 func (b *Builder) Fits(size int) bool { return b.bytes == 0 || b.bytes+int64(size) <= MaxBytes }
 

@@ -25,7 +25,7 @@ func TestEveryTestThatHoldsARuleIsThere(t *testing.T) {
 	for _, f := range goFiles(t) {
 		if strings.HasSuffix(f.path, "_test.go") {
 			for _, m := range declaredTest.FindAllStringSubmatch(f.text, -1) {
-				folders[m[1]] = append(folders[m[1]], f.folder)
+				folders[m[1]] = append(folders[m[1]], strings.TrimSuffix(f.folder, "/e2e")) // those are tests of broker
 			}
 		}
 	}
