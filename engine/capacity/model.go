@@ -234,6 +234,9 @@ func (m *Model) End(r Request) (now time.Duration) {
 	t, took := &m.kinds[r.kind], now-r.since
 	if t.latency.Load() == 0 {
 		t.latency.Store(int64(took))
+		if r.ahead <= int64(r.bytes) { // it has met no queue
+			t.fill.Store(max(firstFill, bytesIn(took, m.Rate())))
+		}
 	}
 	t.busy, t.bytes, t.byteTime = t.busy+took, t.bytes+float64(r.bytes), t.byteTime+float64(r.bytes)*float64(took)
 	if t.largest == 0 || took < t.least {
