@@ -109,7 +109,7 @@ func (b *bucket) renew(ctx context.Context, s *session, refused aws.Credentials,
 	if err != nil || keys.AccessKeyID == refused.AccessKeyID && keys.SecretAccessKey == refused.SecretAccessKey && keys.SessionToken == refused.SessionToken {
 		return false
 	}
-	next.region, next.guessed, next.skew = s.region, s.guessed, s.skew
+	next.region, next.guessed = s.region, s.guessed
 	b.replaceSession(s, next)
 	s.transport.CloseIdleConnections()
 	return true

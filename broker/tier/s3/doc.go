@@ -1,9 +1,8 @@
 // Package s3 is the store in a bucket of Amazon S3 or of a compatible server. It is the only package that imports the AWS
-// SDK, whose default chain provides and renews the credentials, and which signs each request. It does not use the SDK's
-// client for S3, which would add many megabytes to the binary for four requests.
+// SDK, whose default chain provides and renews the credentials, and whose client for S3 makes the requests.
 //
-// These four are what all such servers agree on: PutObject with Content-MD5, GetObject with a range, ListObjectsV2 and
-// DeleteObject.
+// It uses the four requests that all such servers agree on: PutObject with Content-MD5, GetObject with a range, ListObjectsV2
+// and DeleteObject. Wherever the client's own behaviour is overridden, a comment says what would go wrong otherwise.
 //
 // A call is one attempt: the broker repeats every failed call with back-off, whatever the error, and store.Retrying does so
 // for an operator's commands. Only a refusal that says what to correct is answered at once: another region, a temporary

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -14,16 +13,14 @@ import (
 	"sync/atomic"
 	"unicode"
 
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
 	"millrace/broker/tier/store"
 )
 
 // prefixMax leaves room for our part of a key, which may have 1024 bytes in all.
 const prefixMax = 800
-
-const (
-	encryptionHeader = "X-Amz-Server-Side-Encryption"
-	keyHeader        = "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
-)
 
 var (
 	bucketName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{1,254}$`)
@@ -40,8 +37,8 @@ type bucket struct {
 	region    string // empty: that of the AWS configuration
 	pathStyle string // "true", "false", or empty: true for every server but Amazon's
 
-	// putHeaders go with every PUT, headers with every request. S3 refuses a GET that names the encryption.
-	putHeaders, headers http.Header
+	put   awss3.PutObjectInput // has the options that say how objects are stored
+	payer types.RequestPayer
 
 	patience      patience
 	machineRegion func(context.Context) string
@@ -56,8 +53,7 @@ type bucket struct {
 // the URL, in which a user may have put a secret.
 func Open(u *url.URL) (store.Store, error) {
 	b := &bucket{
-		url: u.String(), name: u.Host, putHeaders: http.Header{}, headers: http.Header{"X-Amz-Content-Sha256": {unsigned}},
-		patience: defaultPatience, machineRegion: machineRegion, loading: make(chan struct{}, 1),
+		url: u.String(), name: u.Host, patience: defaultPatience, machineRegion: machineRegion, loading: make(chan struct{}, 1),
 	}
 	if b.prefix = strings.Trim(u.Path, "/"); b.prefix != "" {
 		b.prefix += "/"
@@ -83,11 +79,11 @@ func Open(u *url.URL) (store.Store, error) {
 			return nil, err
 		}
 	}
-	if b.putHeaders.Get(keyHeader) != "" {
-		switch b.putHeaders.Get(encryptionHeader) {
+	if b.put.SSEKMSKeyId != nil {
+		switch b.put.ServerSideEncryption {
 		case "":
-			b.putHeaders.Set(encryptionHeader, "aws:kms")
-		case "AES256":
+			b.put.ServerSideEncryption = types.ServerSideEncryptionAwsKms
+		case types.ServerSideEncryptionAes256:
 			return nil, errors.New("sse-kms-key-id needs sse=aws:kms or sse=aws:kms:dsse")
 		}
 	}
@@ -97,8 +93,7 @@ func Open(u *url.URL) (store.Store, error) {
 func (b *bucket) setOption(name, value string) error {
 	switch name {
 	case "endpoint":
-		u, err := url.Parse(value)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
+		if u, ok := parseEndpoint(value); !ok || u.User != nil {
 			return errors.New("write the endpoint as http://HOST:PORT or https://HOST:PORT")
 		}
 		b.endpoint = value
@@ -112,7 +107,7 @@ func (b *bucket) setOption(name, value string) error {
 		}
 	case "requester-pays":
 		if value == "true" {
-			b.headers.Set("X-Amz-Request-Payer", "requester")
+			b.payer = types.RequestPayerRequester
 		} else if value != "false" {
 			return errors.New("requester-pays must be true or false")
 		}
@@ -120,6 +115,12 @@ func (b *bucket) setOption(name, value string) error {
 		return b.setPutOption(name, value)
 	}
 	return nil
+}
+
+// parseEndpoint reports whether the SDK accepts an endpoint. Its own error would repeat the text, which may have a secret.
+func parseEndpoint(text string) (*url.URL, bool) {
+	u, err := url.Parse(text)
+	return u, err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.RawQuery == ""
 }
 
 // setPutOption takes an option that says how objects are stored.
@@ -131,12 +132,12 @@ func (b *bucket) setPutOption(name, value string) error {
 		if i < 0 {
 			return errors.New("sse must be AES256 (SSE-S3), aws:kms (SSE-KMS) or aws:kms:dsse")
 		}
-		b.putHeaders.Set(encryptionHeader, kinds[i])
+		b.put.ServerSideEncryption = types.ServerSideEncryption(kinds[i])
 	case "sse-kms-key-id":
 		if !keyName.MatchString(value) {
 			return errors.New("sse-kms-key-id must be the id, the ARN or the alias of a key")
 		}
-		b.putHeaders.Set(keyHeader, value)
+		b.put.SSEKMSKeyId = &value
 	case "storage-class":
 		switch class := strings.ToUpper(value); {
 		case class == "GLACIER" || class == "DEEP_ARCHIVE":
@@ -144,13 +145,13 @@ func (b *bucket) setPutOption(name, value string) error {
 		case !className.MatchString(class):
 			return errors.New("write the storage class like STANDARD_IA")
 		default:
-			b.putHeaders.Set("X-Amz-Storage-Class", class)
+			b.put.StorageClass = types.StorageClass(class)
 		}
 	case "acl":
 		if value != "private" && value != "bucket-owner-read" && value != "bucket-owner-full-control" {
 			return errors.New("acl must be private, bucket-owner-read or bucket-owner-full-control")
 		}
-		b.putHeaders.Set("X-Amz-Acl", value)
+		b.put.ACL = types.ObjectCannedACL(value)
 	default:
 		return fmt.Errorf("unknown option %.40q: the options are endpoint, region, path-style, sse, sse-kms-key-id, storage-class, acl and requester-pays", name)
 	}

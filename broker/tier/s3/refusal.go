@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"encoding/xml"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"millrace/broker/tier/store"
 )
@@ -19,6 +17,14 @@ const (
 	adviceRegion   = "add ?region=NAME to the URL"
 	adviceSize     = "objects have up to 128 MiB and an index: raise the limit of the server, or of the proxy in front of it"
 	adviceEndpoint = "the server takes the listing for the key of an object: remove the bucket's name and any path from the endpoint"
+)
+
+// The actions are the names that policies have for the requests.
+const (
+	actionPut    = "s3:PutObject"
+	actionGet    = "s3:GetObject"
+	actionList   = "s3:ListBucket"
+	actionDelete = "s3:DeleteObject"
 )
 
 // adviceByCode says what to do about the error codes whose own messages do not.
@@ -37,11 +43,11 @@ var adviceByCode = map[string]string{
 
 // adviceIfDenied says what a request needs, by its action.
 var adviceIfDenied = map[string]string{
-	"s3:PutObject": "the broker needs s3:PutObject, and kms:GenerateDataKey for a KMS key; if the bucket's policy demands encryption headers, " +
+	actionPut: "the broker needs s3:PutObject, and kms:GenerateDataKey for a KMS key; if the bucket's policy demands encryption headers, " +
 		"add the option sse=AES256 or sse-kms-key-id=KEY to the URL",
-	"s3:GetObject":    "the broker needs s3:GetObject, and kms:Decrypt for a KMS key; without s3:ListBucket on the whole bucket a missing object may be refused like this",
-	"s3:ListBucket":   "the broker needs s3:ListBucket; for a Requester Pays bucket add the option requester-pays=true to the URL",
-	"s3:DeleteObject": "the broker needs s3:DeleteObject, and no lock or retention policy may hold the object",
+	actionGet:    "the broker needs s3:GetObject, and kms:Decrypt for a KMS key; without s3:ListBucket on the whole bucket a missing object may be refused like this",
+	actionList:   "the broker needs s3:ListBucket; for a Requester Pays bucket add the option requester-pays=true to the URL",
+	actionDelete: "the broker needs s3:DeleteObject, and no lock or retention policy may hold the object",
 }
 
 // staleCredentials has the error codes which say that the credentials have ended.
@@ -59,10 +65,10 @@ type refusal struct {
 	Region        string // of the bucket, if the server names it
 
 	status    int
-	action    string // of the request, as policies name it
+	action    string
 	requestID string
-	date      time.Time // by the server's clock; zero if unknown
-	redirect  string    // host and port of a temporary redirect that may be followed
+	dated     bool   // the response has the server's time
+	redirect  string // host and port of a temporary redirect that may be followed
 }
 
 func (r *refusal) Error() string {
@@ -109,32 +115,21 @@ func (r *refusal) mayBeOfCredentials() bool {
 	return staleCredentials[r.Code] || r.status == http.StatusUnauthorized || r.status == http.StatusForbidden && r.Code != "InvalidObjectState"
 }
 
-// action returns the name that policies have for a request.
-func (r request) action() string {
-	switch {
-	case r.method == http.MethodPut:
-		return "s3:PutObject"
-	case r.method == http.MethodDelete:
-		return "s3:DeleteObject"
-	case r.key == "":
-		return "s3:ListBucket"
-	}
-	return "s3:GetObject"
-}
-
 // refusalOf returns the error of a response. Only NoSuchKey for a key means that an object is missing: another 404 may come
 // from a proxy or a missing bucket.
-func refusalOf(q request, asked *url.URL, resp *http.Response) error {
-	r := refusal{status: resp.StatusCode, action: q.action(), requestID: resp.Header.Get("X-Amz-Request-Id")}
-	_ = xml.NewDecoder(io.LimitReader(resp.Body, refusalMax)).Decode(&r) // a proxy may send any text
+//
+// The SDK's error is not used. It lacks the element Region, which is the only place where Garage names its region, and for a
+// proxy's page of HTML it is a syntax error.
+func refusalOf(action string, asked *url.URL, resp *http.Response, body []byte) error {
+	r := refusal{status: resp.StatusCode, action: action, requestID: resp.Header.Get("X-Amz-Request-Id"), dated: resp.Header.Get("Date") != ""}
+	_ = xml.Unmarshal(body, &r) // a proxy may send any text
 	switch {
-	case r.Code == "NoSuchKey" && q.key != "":
+	case r.Code == "NoSuchKey" && action != actionList:
 		return store.ErrNotFound
 	case resp.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return store.ErrShort
 	}
 	r.Code, r.Region = cmp.Or(r.Code, resp.Status), cmp.Or(resp.Header.Get("X-Amz-Bucket-Region"), r.Region)
-	r.date, _ = http.ParseTime(resp.Header.Get("Date"))
 	if to, err := asked.Parse(resp.Header.Get("Location")); err == nil && resp.StatusCode == http.StatusTemporaryRedirect {
 		// Records and session tokens go only to the host that the operator has named. Amazon's redirects name the region too.
 		if strings.EqualFold(to.Hostname(), asked.Hostname()) && to.Path == asked.Path {

@@ -1,52 +1,50 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/base64"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
-	"net/url"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go"
+	smithyxml "github.com/aws/smithy-go/encoding/xml"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"millrace/broker/tier/store"
 )
 
 const (
-	// unsigned stands for the hash of the body, which would take another pass over it. The signature covers Content-MD5.
-	unsigned = "UNSIGNED-PAYLOAD"
 	// A body of askFirstBytes or more is sent only when the server has accepted the headers. Otherwise a refusal would look
 	// like a broken connection. Smaller bodies save that round trip as long as the server accepts requests.
 	askFirstBytes = 1 << 20
-	refusalMax    = 64 << 10
+	// responseMax limits a response that is not an object. The largest is a listing, with at most 1000 keys of 1024 bytes.
+	responseMax = 16 << 20
 	// correctionsMax lets one call correct its credentials, region, clock and address.
 	correctionsMax = 4
 )
 
-// signer takes paths as they are, which is how S3 differs from other services of AWS.
-var signer = v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+// operation calls one method of the client, to which it passes the options.
+type operation func(c *awss3.Client, options func(*awss3.Options)) error
 
+// request is the state of one call.
 type request struct {
-	method    string
-	key       string // with the prefix; empty for the bucket itself
-	query     url.Values
-	byteRange string
-	body      *store.Body
-
+	action   string
 	redirect string // host and port of a temporary redirect
 	renewed  bool   // the credentials were renewed for this request
 }
 
-// call sends a request, and passes a successful response to read, which may be nil. It sends the request again only if the
-// refusal says how to correct it. Callers retry all other failures.
-func (b *bucket) call(ctx context.Context, r request, read func(*http.Response) error) error {
+// call runs an operation, and names key in its error. It runs the operation again only if the refusal says how to correct the
+// request. Callers retry all other failures.
+func (b *bucket) call(ctx context.Context, action, key string, op operation) error {
+	r := request{action: action}
 	for corrections := 0; ; corrections++ {
 		s, err := b.currentSession(ctx)
 		if err != nil {
@@ -54,75 +52,105 @@ func (b *bucket) call(ctx context.Context, r request, read func(*http.Response) 
 		}
 		keys, err := b.keys(ctx, s)
 		if err == nil {
-			err = b.send(ctx, s, keys, r, read)
+			err = b.send(ctx, s, keys, r, op)
 		}
 		if err == nil {
 			return nil
 		}
 		if refused, ok := errors.AsType[*refusal](err); !ok || corrections == correctionsMax || !b.correct(ctx, s, keys, &r, refused) {
-			return fmt.Errorf("s3://%s/%s: %w", b.name, cmp.Or(r.key, r.query.Get("prefix")), err)
+			return fmt.Errorf("s3://%s/%s: %w", b.name, key, err)
 		}
 	}
 }
 
 // correct changes the session or the request as a refusal asks, and reports whether the request is worth sending again.
+// The SDK follows neither a bucket to its region nor a redirect with a new signature.
 func (b *bucket) correct(ctx context.Context, s *session, keys aws.Credentials, r *request, refused *refusal) bool {
-	next := *s
 	switch {
 	case refused.Region != s.region && regionName.MatchString(refused.Region):
+		next := *s
 		next.region, next.guessed, r.redirect = refused.Region, false, ""
+		b.replaceSession(s, &next)
 	case refused.redirect != "":
 		r.redirect = refused.redirect // for this request only, as S3 demands
-		return true
-	case refused.Code == "RequestTimeTooSkewed" && !refused.date.IsZero():
-		next.skew = time.Until(refused.date)
+	case refused.Code == "RequestTimeTooSkewed" && refused.dated: // the client has taken the time from the response
 	case refused.mayBeOfCredentials() && !r.renewed:
 		r.renewed = true
 		return b.renew(ctx, s, keys, staleCredentials[refused.Code])
 	default:
 		return false
 	}
-	b.replaceSession(s, &next)
 	return true
 }
 
-func (b *bucket) send(ctx context.Context, s *session, keys aws.Credentials, r request, read func(*http.Response) error) (err error) {
-	u, err := b.address(s, r.key)
+// send runs an operation once.
+func (b *bucket) send(ctx context.Context, s *session, keys aws.Credentials, r request, op operation) error {
+	var failure error
+	err := op(s.client, func(o *awss3.Options) {
+		o.Region = s.region
+		o.Credentials = aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return keys, nil })
+		if o.ContinueHeaderThresholdBytes = 1; b.accepted.Load() {
+			o.ContinueHeaderThresholdBytes = askFirstBytes
+		}
+		o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
+			return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("Adjust", r.adjust), "Signing", middleware.Before)
+		})
+		o.HTTPClient = smithyhttp.ClientDoFunc(func(req *http.Request) (resp *http.Response, _ error) {
+			if resp, failure = b.exchange(s, r.action, req); resp == nil {
+				return nil, failure
+			}
+			return resp, nil // also a refusal, from which the client learns the server's time
+		})
+	})
+	switch _, ofSDK := errors.AsType[*smithy.OperationError](err); {
+	case !ofSDK:
+		return cmp.Or(err, failure)
+	case failure != nil:
+		return failure
+	case ctx.Err() != nil:
+		return context.Cause(ctx) // the SDK would report a call that has run out of time as cancelled
+	}
+	return fmt.Errorf("%.2000w", err)
+}
+
+// adjust changes a request before it is signed. It removes what the SDK adds and S3 does not need: Google's store rewrites
+// Accept-Encoding, which breaks the signature, and is reported to fail on the other three as well.
+func (r request) adjust(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
+	req := in.Request.(*smithyhttp.Request)
+	for _, name := range []string{"Accept-Encoding", "Amz-Sdk-Invocation-Id", "Amz-Sdk-Request"} {
+		req.Header.Del(name)
+	}
+	query := req.URL.Query()
+	query.Del("x-id")
+	req.URL.Host, req.URL.RawQuery = cmp.Or(r.redirect, req.URL.Host), query.Encode()
+	return next.HandleFinalize(ctx, in)
+}
+
+// exchange sends a signed request. It returns the response, if there is one, and the error that the call must report.
+func (b *bucket) exchange(s *session, action string, req *http.Request) (*http.Response, error) {
+	resp, err := s.transport.RoundTrip(req)
+	accepted := err == nil && resp.StatusCode/100 == 2
+	b.accepted.Store(accepted)
 	if err != nil {
-		return err
+		return nil, b.unanswered(s, err)
 	}
-	u.Host = cmp.Or(r.redirect, u.Host)
-	u.RawQuery = r.query.Encode()
-	req := (&http.Request{Method: r.method, URL: u, Header: b.headers.Clone()}).WithContext(ctx)
-	if r.byteRange != "" {
-		req.Header.Set("Range", r.byteRange)
+	if accepted && action == actionGet {
+		return resp, nil
 	}
-	if r.body != nil {
-		maps.Copy(req.Header, b.putHeaders)
-		if r.body.MD5 != nil {
-			req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(r.body.MD5))
+	// The SDK would read these responses without a limit.
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(store.Progress(req.Context(), resp.Body), responseMax))
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	switch {
+	case !accepted:
+		return resp, refusalOf(action, req.URL, resp, body)
+	case err == nil && action == actionList:
+		// The SDK takes an empty response, or any other document, for the listing of an empty store.
+		if root, _ := smithyxml.FetchRootElement(xml.NewDecoder(bytes.NewReader(body))); root.Name.Local != "ListBucketResult" {
+			err = fmt.Errorf("the response is no listing: its root element is %.60q", root.Name.Local)
 		}
 	}
-	if r.body != nil && r.body.Size > 0 {
-		content := b.attach(req, *r.body)
-		defer func() { err = cmp.Or(content.TakeBack(), err) }()
-	}
-	if err := signer.SignHTTP(ctx, keys, req, unsigned, "s3", s.region, time.Now().Add(s.skew)); err != nil {
-		return err
-	}
-	resp, err := s.transport.RoundTrip(req)
-	b.accepted.Store(err == nil && resp.StatusCode/100 == 2)
-	if err != nil {
-		return b.unanswered(s, err)
-	}
-	defer resp.Body.Close()
-	switch {
-	case resp.StatusCode/100 != 2:
-		return refusalOf(r, u, resp)
-	case read != nil:
-		return read(resp)
-	}
-	return nil
+	return resp, err
 }
 
 // unanswered prepares the next attempt after a request that got no response, and returns the error to report.
@@ -142,14 +170,4 @@ func (b *bucket) unanswered(s *session, err error) error {
 		return fmt.Errorf("%w (no region is configured, so %s was tried: add ?region=NAME to the URL)", err, s.region)
 	}
 	return err
-}
-
-// attach gives a request its body.
-func (b *bucket) attach(req *http.Request, body store.Body) *store.Lent {
-	content := store.Lend(body)
-	req.Body, req.ContentLength = io.NopCloser(content), body.Size
-	if body.Size >= askFirstBytes || !b.accepted.Load() {
-		req.Header.Set("Expect", "100-continue")
-	}
-	return content
 }

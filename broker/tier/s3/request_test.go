@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -99,6 +100,76 @@ func TestOptionsBecomeSignedHeadersOfTheRightRequests(t *testing.T) {
 		if got := []string{<-sent, <-sent, <-sent, <-sent, <-sent}; !slices.Equal(got, []string{want, want, others, others, others}) {
 			t.Errorf("%s: %q", options, got)
 		}
+	}
+}
+
+func TestTheAWSConfigurationAddsNeitherChecksumsNorAttempts(t *testing.T) {
+	var requests atomic.Int64
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		body, _ := io.ReadAll(r.Body)
+		if r.Method == http.MethodPut && (string(body) != "text" || r.ContentLength != 4 || r.Header.Get("Content-Md5") == "") || r.URL.RawQuery != "" {
+			t.Errorf("%s %s has the body %q and the headers %v", r.Method, r.URL, body, r.Header)
+		}
+		for name := range r.Header {
+			if strings.Contains(name, "Checksum") || strings.Contains(name, "Trailer") || strings.HasSuffix(name, "-Encoding") || strings.HasPrefix(name, "Amz-Sdk-") {
+				t.Errorf("%s has the header %s", r.Method, name)
+			}
+		}
+		refuse(w, http.StatusServiceUnavailable, "SlowDown")
+	}))
+	defer server.Close()
+	s := open(t, server.URL)
+	bundle := filepath.Join(t.TempDir(), "ca.pem")
+	writeFile(t, bundle, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	t.Setenv("AWS_CA_BUNDLE", bundle)
+	t.Setenv("AWS_MAX_ATTEMPTS", "5")
+	t.Setenv("AWS_REQUEST_CHECKSUM_CALCULATION", "when_supported")
+	t.Setenv("AWS_RESPONSE_CHECKSUM_VALIDATION", "when_supported")
+	put, get := s.Put(t.Context(), "k", store.Bytes([]byte("text"))), s.Get(t.Context(), "k", 0, make([]byte, 1))
+	if put == nil || get == nil || requests.Load() != 2 {
+		t.Errorf("%v and %v after %d requests", put, get, requests.Load())
+	}
+}
+
+func TestOtherDocumentsAreNoEmptyListing(t *testing.T) {
+	for _, body := range []string{
+		"", "OK", "<html><body>Sign in</body></html>", "<ListAllMyBucketsResult></ListAllMyBucketsResult>", "<Error><Code>InternalError</Code></Error>",
+		"<ListBucketResult>", "<ListBucketResult>" + strings.Repeat(" ", responseMax) + "</ListBucketResult>",
+	} {
+		s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
+		if _, err := s.List(t.Context(), "", ""); err == nil || errors.Is(err, store.ErrRefused) {
+			t.Errorf("%.60q: %v", body, err)
+		}
+	}
+}
+
+func TestAnErrorWithTheStatus200IsNoUpload(t *testing.T) {
+	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusOK, "InternalError") }))
+	if err := s.Put(t.Context(), "k", store.Bytes([]byte{1})); !strings.Contains(fmt.Sprint(err), "InternalError") || errors.Is(err, store.ErrRefused) {
+		t.Error(err)
+	}
+}
+
+func TestAProxysPageIsReportedByItsStatus(t *testing.T) {
+	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, "<html><body><hr></body></html>")
+	}))
+	const want = "s3://bucket/a prefix+/x/k: 404 Not Found: the server refused the request"
+	if err := s.Delete(t.Context(), "k"); fmt.Sprint(err) != want {
+		t.Error(err)
+	}
+}
+
+func TestACallThatRunsOutOfTimeSaysSo(t *testing.T) {
+	ctx, giveUp := context.WithCancelCause(t.Context())
+	s := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		giveUp(context.DeadlineExceeded) // as the store's time limit does
+		<-r.Context().Done()
+	}))
+	if err := s.Delete(ctx, "k"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Error(err)
 	}
 }
 

@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"millrace/broker/tier/store"
 	"millrace/internal/testkit/process"
@@ -71,7 +72,10 @@ func startSeaweed(t *testing.T) store.Store {
 // object and still answer InternalError to a large one.
 func awaitBucket(ctx context.Context, b *bucket) (err error) {
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		_ = b.call(ctx, request{method: http.MethodPut}, nil)
+		_ = b.call(ctx, "s3:CreateBucket", "", func(c *awss3.Client, options func(*awss3.Options)) error {
+			_, err := c.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &b.name}, options)
+			return err
+		})
 		if err = b.Put(ctx, "ready", store.Bytes(make([]byte, 32<<20))); err == nil {
 			return b.Delete(ctx, "ready")
 		}

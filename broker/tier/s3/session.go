@@ -6,18 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
-	"github.com/aws/smithy-go/encoding/httpbinding"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/logging"
 
 	"millrace/internal/dial"
@@ -30,25 +28,15 @@ const (
 	fallbackRegion = "us-east-1"
 )
 
-// hostLabel matches the buckets that Amazon's host names and certificates can have: none with dots, capitals or underscores.
-var hostLabel = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$`)
-
-// domains has the domains of the regions outside amazonaws.com, by the beginning of their names.
-var domains = map[string]string{
-	"cn-": "amazonaws.com.cn", "eusc-": "amazonaws.eu", "us-iso-": "c2s.ic.gov", "us-isob-": "sc2s.sgov.gov",
-	"eu-isoe-": "cloud.adc-e.uk", "us-isof-": "csp.hci.ic.gov",
-}
-
 // session is the AWS configuration, with the URL's options and the server's corrections laid over it. It is replaced, never
 // changed.
 type session struct {
-	credentials     *credentials
-	transport       *http.Transport // follows no redirect, which would need a new signature
-	endpoint        string          // empty: Amazon's
-	region          string
-	guessed         bool // neither the configuration nor the server has named the region
-	fips, dualStack bool
-	skew            time.Duration // the server's clock minus this machine's
+	credentials *credentials
+	client      *awss3.Client // keeps the difference between the server's clock and this machine's
+	// transport follows no redirect. The SDK's HTTP client would send records to any host, and without a new signature.
+	transport *http.Transport
+	region    string
+	guessed   bool // neither the configuration nor the server has named the region
 }
 
 // currentSession returns the session, and loads it if there is none.
@@ -114,14 +102,34 @@ func (b *bucket) load(ctx context.Context) (*session, error) {
 	if withCABundle, ok := c.HTTPClient.(*awshttp.BuildableClient); ok {
 		client = withCABundle
 	}
-	s := &session{
-		credentials: newCredentials(c.Credentials), transport: client.GetTransport(), endpoint: cmp.Or(b.endpoint, configuredEndpoint(ctx, &c)), region: c.Region,
+	endpoint := cmp.Or(b.endpoint, configuredEndpoint(ctx, &c))
+	if _, ok := parseEndpoint(endpoint); !ok && endpoint != "" {
+		return nil, errors.New("the endpoint of the AWS configuration is malformed")
 	}
-	s.fips, s.dualStack = endpointVariant(&c)
-	if s.guessed = s.endpoint == "" && b.region == "" && !namesRegion(&c); s.guessed && s.credentials.ofMachine {
+	s := &session{credentials: newCredentials(c.Credentials), client: b.newClient(c, endpoint), transport: client.GetTransport(), region: c.Region}
+	if s.guessed = endpoint == "" && b.region == "" && !namesRegion(&c); s.guessed && s.credentials.ofMachine {
 		s.region = cmp.Or(b.machineRegion(ctx), s.region)
 	}
 	return s, nil
+}
+
+// newClient returns the SDK's client for an endpoint, or for Amazon's if that is empty.
+func (b *bucket) newClient(c aws.Config, endpoint string) *awss3.Client {
+	return awss3.NewFromConfig(c, func(o *awss3.Options) {
+		o.Retryer, o.RetryMaxAttempts = aws.NopRetryer{}, 0
+		// Other servers refuse the default checksums and their aws-chunked trailers, or store the trailers as content.
+		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		// Without TLS the SDK would hash the body, which takes another pass over it. The signature covers Content-MD5.
+		o.APIOptions = append(o.APIOptions, v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
+		o.UsePathStyle = b.pathStyle == "true" || b.pathStyle == "" && endpoint != ""
+		if endpoint != "" {
+			o.BaseEndpoint = &endpoint
+			// These choose among Amazon's endpoints, and the SDK refuses them beside another.
+			o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateDisabled
+			o.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateDisabled
+		}
+	})
 }
 
 // configureTransport chooses HTTP/1.1, on which a request that times out ends its connection. With HTTP/2 all requests, and
@@ -172,7 +180,8 @@ func (b *bucket) discard(s *session) {
 }
 
 // configuredEndpoint returns the endpoint that the AWS configuration has for S3. As in the SDK, variables come before the
-// profile, and in each the endpoint for S3 before that for all services.
+// profile, and in each the endpoint for S3 before that for all services. But the SDK counts an empty variable as set: with an
+// empty AWS_ENDPOINT_URL it passes over the profile's endpoint for S3, and would send the records to Amazon.
 func configuredEndpoint(ctx context.Context, c *aws.Config) string {
 	if ignored, _, _ := config.GetIgnoreConfiguredEndpoints(ctx, c.ConfigSources); ignored {
 		return ""
@@ -184,55 +193,4 @@ func configuredEndpoint(ctx context.Context, c *aws.Config) string {
 		}
 	}
 	return cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), ofProfile, aws.ToString(c.BaseEndpoint))
-}
-
-// endpointVariant returns which kind of Amazon's endpoints the configuration asks for. Variables come before the profile.
-func endpointVariant(c *aws.Config) (fips, dualStack bool) {
-	var f aws.FIPSEndpointState
-	var d aws.DualStackEndpointState
-	for _, source := range c.ConfigSources {
-		switch s := source.(type) {
-		case config.EnvConfig:
-			f, d = cmp.Or(f, s.UseFIPSEndpoint), cmp.Or(d, s.UseDualStackEndpoint)
-		case config.SharedConfig:
-			f, d = cmp.Or(f, s.UseFIPSEndpoint), cmp.Or(d, s.UseDualStackEndpoint)
-		}
-	}
-	return f == aws.FIPSEndpointStateEnabled, d == aws.DualStackEndpointStateEnabled
-}
-
-// amazon returns Amazon's endpoint for the session's region.
-func (s *session) amazon() string {
-	service, domain := "s3", "amazonaws.com"
-	if s.fips {
-		service += "-fips"
-	}
-	if s.dualStack {
-		service += ".dualstack"
-	}
-	for beginning, other := range domains {
-		if strings.HasPrefix(s.region, beginning) {
-			domain = other
-		}
-	}
-	return "https://" + service + "." + s.region + "." + domain
-}
-
-// address returns the URL of a key.
-func (b *bucket) address(s *session, key string) (*url.URL, error) {
-	inPath := b.pathStyle == "true" || b.pathStyle == "" && (s.endpoint != "" || !hostLabel.MatchString(b.name))
-	u, err := url.Parse(strings.TrimSuffix(cmp.Or(s.endpoint, s.amazon()), "/"))
-	if err != nil || u.Host == "" {
-		return nil, errors.New("the endpoint or the region of the AWS configuration is malformed")
-	}
-	switch {
-	case !inPath:
-		u.Host, u.Path = b.name+"."+u.Host, u.Path+"/"+key
-	case key == "":
-		u.Path += "/" + b.name
-	default:
-		u.Path += "/" + b.name + "/" + key
-	}
-	u.RawPath = httpbinding.EscapePath(u.Path, false)
-	return u, nil
 }

@@ -1,9 +1,11 @@
 package s3
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -25,7 +27,7 @@ func writeFile(t *testing.T, path, text string) {
 	}
 }
 
-// TestAddresses only computes addresses; it sends nothing.
+// TestAddresses sends nothing: its transport cannot dial, and ends each request when it asks for the proxy.
 func TestAddresses(t *testing.T) {
 	const profile = "[default]\nendpoint_url = http://all\nservices = own\n[services own]\ns3 =\n  endpoint_url = http://own\n"
 	for _, c := range []struct{ url, variable, profile, want string }{
@@ -37,6 +39,10 @@ func TestAddresses(t *testing.T) {
 		{"s3://bucket", "AWS_USE_FIPS_ENDPOINT=false", "[default]\nuse_fips_endpoint = true\n", "https://bucket.s3.us-east-1.amazonaws.com"},
 		{"s3://bucket?endpoint=http://host:9000/base/", "", profile, "http://host:9000/base/bucket"},
 		{"s3://bucket?endpoint=https://host&path-style=false", "", "", "https://bucket.host"},
+		{"s3://bucket?endpoint=http://my_host:9000", "AWS_USE_FIPS_ENDPOINT=true", "[default]\nuse_dualstack_endpoint = true\n", "http://my_host:9000/bucket"},
+		{"s3://bucket?endpoint=http://[::1]:9000", "", "", "http://[::1]:9000/bucket"},
+		{"s3://my.bucket?endpoint=https://host&path-style=false", "", "", "https://host/my.bucket"},
+		{"s3://bucket?path-style=true", "", "", "https://s3.us-east-1.amazonaws.com/bucket"},
 		{"s3://bucket", "", profile, "http://own/bucket"},
 		{"s3://bucket", "AWS_ENDPOINT_URL=http://variable", profile, "http://variable/bucket"},
 		{"s3://bucket", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true", profile, "https://bucket.s3.us-east-1.amazonaws.com"},
@@ -54,9 +60,27 @@ func TestAddresses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := b.address(s, "a b+/c"); err != nil || got.String() != c.want+"/a%20b%2B/c" {
+		var got string
+		notSent := errors.New("not sent")
+		s.transport = &http.Transport{
+			Proxy: func(r *http.Request) (*url.URL, error) {
+				got = r.URL.String()
+				return nil, notSent
+			},
+			DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported },
+		}
+		if err := b.Delete(t.Context(), "a b+/c"); !errors.Is(err, notSent) || got != c.want+"/a%20b%2B/c" {
 			t.Errorf("%+v: %v, %v", c, got, err)
 		}
+	}
+}
+
+func TestAMalformedEndpointOfTheConfigurationIsNotRepeated(t *testing.T) {
+	setAWS(t)
+	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1?token=hunter2")
+	err := openURL(t, &url.URL{Scheme: "s3", Host: "bucket"}).Delete(t.Context(), "k")
+	if text := fmt.Sprint(err); !strings.Contains(text, "malformed") || strings.Contains(text, "hunter2") {
+		t.Error(err)
 	}
 }
 

@@ -1,8 +1,9 @@
 package s3
 
 import (
+	"cmp"
 	"context"
-	"encoding/xml"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -10,25 +11,53 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
 	"millrace/broker/tier/store"
 )
-
-// listingMax limits the response to a listing, which has at most 1000 keys of 1024 bytes.
-const listingMax = 16 << 20
 
 func (b *bucket) String() string { return b.url }
 
 func (b *bucket) NeedsMD5() bool { return true }
 
 func (b *bucket) Put(ctx context.Context, key string, body store.Body) error {
-	return b.call(ctx, request{method: http.MethodPut, key: b.prefix + key, body: &body}, nil)
+	return b.call(ctx, actionPut, b.prefix+key, func(c *awss3.Client, options func(*awss3.Options)) (err error) {
+		in := b.put
+		in.Bucket, in.Key, in.RequestPayer, in.ContentLength = &b.name, new(b.prefix+key), b.payer, &body.Size
+		in.ContentMD5 = optional(base64.StdEncoding.EncodeToString(body.MD5))
+		if body.Size > 0 {
+			content := store.Lend(body)
+			defer func() { err = cmp.Or(content.TakeBack(), err) }()
+			in.Body = content
+		}
+		_, err = c.PutObject(ctx, &in, options)
+		return err
+	})
+}
+
+// optional returns nil for an empty text, which the SDK would send.
+func optional(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
 }
 
 // get requests a range of an object, or all of it if byteRange is empty. It calls read with the position and length of what
 // the server sends, and the object's size.
 func (b *bucket) get(ctx context.Context, key, byteRange string, read func(r io.Reader, pos, length, size int64) error) error {
-	return b.call(ctx, request{method: http.MethodGet, key: b.prefix + key, byteRange: byteRange}, func(resp *http.Response) error {
-		body := store.Progress(ctx, resp.Body)
+	in := &awss3.GetObjectInput{Bucket: &b.name, Key: new(b.prefix + key), RequestPayer: b.payer, Range: optional(byteRange)}
+	return b.call(ctx, actionGet, *in.Key, func(c *awss3.Client, options func(*awss3.Options)) error {
+		out, err := c.GetObject(ctx, in, options)
+		if err != nil {
+			return err
+		}
+		defer out.Body.Close()
+		body, resp := store.Progress(ctx, out.Body), awsmiddleware.GetRawResponse(out.ResultMetadata).(*smithyhttp.Response)
 		if resp.StatusCode != http.StatusPartialContent {
 			if resp.ContentLength < 0 {
 				return errors.New("the response has no length")
@@ -36,7 +65,7 @@ func (b *bucket) get(ctx context.Context, key, byteRange string, read func(r io.
 			return read(body, 0, resp.ContentLength, resp.ContentLength)
 		}
 		var first, last, size int64
-		sent := resp.Header.Get("Content-Range")
+		sent := aws.ToString(out.ContentRange)
 		if _, err := fmt.Sscanf(sent, "bytes %d-%d/%d", &first, &last, &size); err != nil || last+1 < first {
 			return fmt.Errorf("the response has the range %.60q", sent)
 		}
@@ -76,19 +105,10 @@ func (b *bucket) Tail(ctx context.Context, key string, n int) (tail []byte, tota
 	return tail, total, err
 }
 
-// listing is the response of ListObjectsV2.
-type listing struct {
-	XMLName               xml.Name `xml:"ListBucketResult"`
-	EncodingType          string
-	IsTruncated           bool
-	NextContinuationToken string
-	Contents              []store.Info
-}
-
-// decode returns a listed key, and whether it begins with prefix. Keys are URL-encoded, because XML cannot hold all of them.
-// Amazon writes a space as a plus sign, and some other servers leave plus signs as they are.
-func (l *listing) decode(listed, prefix string) (string, bool) {
-	if l.EncodingType == "url" {
+// decode returns a listed key, and whether it begins with prefix. Keys are URL-encoded, because XML cannot hold all of them, and
+// the SDK does not decode them. Amazon writes a space as a plus sign, and some other servers leave plus signs as they are.
+func decode(listed, prefix string, encoding types.EncodingType) (string, bool) {
+	if encoding == types.EncodingTypeUrl {
 		for _, unescape := range []func(string) (string, error){url.QueryUnescape, url.PathUnescape} {
 			if key, err := unescape(listed); err == nil && strings.HasPrefix(key, prefix) {
 				return key, true
@@ -100,26 +120,23 @@ func (l *listing) decode(listed, prefix string) (string, bool) {
 
 func (b *bucket) List(ctx context.Context, prefix, token string) (page store.Page, err error) {
 	prefix = b.prefix + prefix
-	query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "encoding-type": {"url"}}
-	if token != "" {
-		query.Set("continuation-token", token)
-	}
-	err = b.call(ctx, request{method: http.MethodGet, query: query}, func(resp *http.Response) error {
-		var l listing
-		if err := xml.NewDecoder(io.LimitReader(store.Progress(ctx, resp.Body), listingMax)).Decode(&l); err != nil {
-			return fmt.Errorf("the response is no listing: %w", err)
+	in := &awss3.ListObjectsV2Input{Bucket: &b.name, Prefix: &prefix, RequestPayer: b.payer, EncodingType: types.EncodingTypeUrl, ContinuationToken: optional(token)}
+	err = b.call(ctx, actionList, prefix, func(c *awss3.Client, options func(*awss3.Options)) error {
+		l, err := c.ListObjectsV2(ctx, in, options)
+		if err != nil {
+			return err
 		}
-		if l.IsTruncated {
-			if page.Next = l.NextContinuationToken; page.Next == "" || page.Next == token {
+		if aws.ToBool(l.IsTruncated) {
+			if page.Next = aws.ToString(l.NextContinuationToken); page.Next == "" || page.Next == token {
 				return errors.New("the listing is incomplete, and has no token for its next page")
 			}
 		}
 		for _, o := range l.Contents {
-			switch key, ok := l.decode(o.Key, prefix); {
+			switch key, ok := decode(aws.ToString(o.Key), prefix, l.EncodingType); {
 			case !ok: // without this key the listing might look empty
-				return fmt.Errorf("the listing has the key %.200q, which is not below the prefix", o.Key)
+				return fmt.Errorf("the listing has the key %.200q, which is not below the prefix", key)
 			case !strings.HasSuffix(key, "/"): // consoles create such keys, to show folders
-				page.Objects = append(page.Objects, store.Info{Key: key[len(b.prefix):], Size: o.Size})
+				page.Objects = append(page.Objects, store.Info{Key: key[len(b.prefix):], Size: aws.ToInt64(o.Size)})
 			}
 		}
 		return nil
@@ -128,7 +145,11 @@ func (b *bucket) List(ctx context.Context, prefix, token string) (page store.Pag
 }
 
 func (b *bucket) Delete(ctx context.Context, key string) error {
-	err := b.call(ctx, request{method: http.MethodDelete, key: b.prefix + key}, nil)
+	in := &awss3.DeleteObjectInput{Bucket: &b.name, Key: new(b.prefix + key), RequestPayer: b.payer}
+	err := b.call(ctx, actionDelete, *in.Key, func(c *awss3.Client, options func(*awss3.Options)) error {
+		_, err := c.DeleteObject(ctx, in, options)
+		return err
+	})
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
 	}
