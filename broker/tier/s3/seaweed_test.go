@@ -50,6 +50,7 @@ func startSeaweed(t *testing.T) store.Store {
 	}
 	defer log.Close()
 	cmd := exec.CommandContext(t.Context(), weed, args...)
+	cmd.Env = []string{"HOME=" + dir} // weed takes a variable such as VOLUME for its flag of that name
 	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
