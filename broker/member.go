@@ -47,7 +47,7 @@ func (b *Broker) report() membership.Report {
 	if b.applied.Index() > 0 { // the partitions, the mirrors and tiered storage exist
 		r.Faults = membership.Faults{HangingTransactions: b.hangingTransactions(), DamagedPartitions: b.healer.Damaged.Load(), Tier: b.tier.Health()}
 		if r.Faults.Damage = b.healer.Report(); r.Faults.Damage == nil && r.Faults.DamagedPartitions > 0 {
-			r.Faults.Damage = new(membership.DamageReport) // it was healed just now; nil would stand for an older version
+			r.Faults.Damage = new(membership.DamageReport) // it was healed just now; 0.8.0 takes nil for a node that does not heal
 		}
 		due := b.dirs.Stats().Compaction
 		r.Faults.Compaction = membership.CompactionBacklog{LackingRoom: due.LackingRoom, Delay: membership.Milliseconds(due.Delay.Milliseconds())}

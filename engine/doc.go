@@ -103,7 +103,7 @@
 //	        Log.endMu          the ends
 //	        dirtyLogs.mu       the logs that checkpoints must still cover
 //	        moveQueue.mu       the logs that wait for the mover
-//	        producerShares.mu  the shares of the topics in a ProducerMemory
+//	        ProducerMemory.mu  the shares of the topics
 //	Shard.polling              Poll against release; outermost on the driver, which takes Log.mu and the locks below it
 //	unflushed.mu               held during I/O; Engine.mu, Log.endMu and Shard.mu are taken inside
 //	Engine.metaMu              held during I/O; only purge.mu is taken inside

@@ -35,14 +35,10 @@ const (
 // ProducerMemory limits the state of idempotent and transactional producers. It is safe for concurrent use, also by several Engines.
 // The batches of a known producer do not take its lock.
 type ProducerMemory struct {
-	limit, bytes    atomic.Int64
-	refused         atomic.Uint64
-	*producerShares // a pointer keeps the type comparable
-}
+	limit, bytes atomic.Int64
+	refused      atomic.Uint64
 
-// producerShares says how the topics share a ProducerMemory.
-type producerShares struct {
-	// mu guards the fields below. It may be taken while a Log.mu is held; never the other way round.
+	// mu guards the fields below, which say how the topics share the memory. It may be taken while a Log.mu is held; never the other way round.
 	mu         sync.Mutex
 	entries    int64 // of all topics
 	topics     map[TopicID]*topicProducers
@@ -80,7 +76,7 @@ func (c producerCount) beyondFew() int64 { return int64(max(c.entries-producersF
 
 // NewProducerMemory returns a ProducerMemory of so many bytes.
 func NewProducerMemory(bytes int64) *ProducerMemory {
-	m := &ProducerMemory{producerShares: &producerShares{topics: map[TopicID]*topicProducers{}}}
+	m := &ProducerMemory{topics: map[TopicID]*topicProducers{}}
 	m.SetLimit(bytes)
 	return m
 }

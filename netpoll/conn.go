@@ -137,9 +137,6 @@ func (c *Conn) Closed() bool { return c.state.Load() != stateOpen }
 // SetMaxFrameBytes limits later frames, for instance before authentication.
 func (c *Conn) SetMaxFrameBytes(n int) { c.maxFrame = min(n, c.srv.opts.MaxFrameBytes) }
 
-// Inflight is the number of slots that wait for an answer or for their turn.
-func (c *Conn) Inflight() int { return c.slots.inflight() }
-
 // Begin returns the next slot in the order of answers.
 func (c *Conn) Begin() Slot { return c.slots.begin() }
 

@@ -300,8 +300,12 @@ func (k *clusterNode) admit(p transport.Identity, kind transport.Kind) *transpor
 }
 
 // refused stops this node when a peer refuses its replica for good. It ignores a refusal of the data directory that
-// this node's own image contradicts, or will contradict once the log is replayed.
+// this node's own image contradicts, or will contradict once the log is replayed. A peer of a release that is too far away stops
+// only a node that has not registered: the one that has just been started is out of place, and the others go on serving.
 func (k *clusterNode) refused(to transport.Target, r *transport.Refusal) {
+	if transport.WrongRelease(r) && k.epoch.Load() == 0 {
+		k.n.fail(r)
+	}
 	if r.Code != transport.RefusedDirectory && r.Code != transport.RefusedRemoved {
 		return
 	}

@@ -170,6 +170,8 @@ func refusalIn(greetings []greeting, firstRound bool) error {
 			if firstRound {
 				return fmt.Errorf("%w: --bootstrap: %w", ErrReplaced, g.err)
 			}
+		case transport.RefusedVersion:
+			return g.err
 		case transport.RefusedSecret:
 			// A single peer with another secret is probably misconfigured itself.
 			if strangers++; firstRound && strangers == len(greetings) {

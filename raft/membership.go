@@ -158,7 +158,9 @@ func (k *clusterNode) join(peers []Peer) error {
 		if err == nil {
 			return k.joined(b)
 		}
-		last = err
+		if last = err; transport.WrongRelease(err) {
+			return err
+		}
 		var said *transport.CallError
 		if errors.As(err, &said) && !isPassing(said.Text) {
 			return fmt.Errorf("%w: --join: %w", ErrReplaced, err)

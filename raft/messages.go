@@ -2,9 +2,6 @@ package raft
 
 import "millrace/raft/calls"
 
-// FirstFreeMethod is the lowest number of the cluster port that this package leaves to others. Package calls lists those that are taken.
-const FirstFreeMethod uint16 = 16
-
 // The calls of this package. Their messages are written by an encoder.
 var (
 	// statusMethod returns the index of a replica's image, and whether the replica votes.

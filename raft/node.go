@@ -179,7 +179,7 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	if n.cluster != nil {
-		err = n.cluster.open()
+		err = n.orFailure(n.cluster.open())
 	} else {
 		err = n.checkIdentity()
 	}

@@ -85,8 +85,11 @@ func (k *clusterNode) refetch() error {
 		if err == nil {
 			break
 		}
+		if transport.WrongRelease(err) {
+			return err
+		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%w: this node gets its metadata back once a majority of the voters runs without it, and one of its --peers is newer than 0.4.0; "+
+			return fmt.Errorf("%w: this node gets its metadata back once a majority of the voters runs without it; "+
 				"if there is no such majority, see: millrace cluster recover: %w", ErrNotReady, err)
 		}
 		if err := n.pause(n.life, refetchPause); err != nil {

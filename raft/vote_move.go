@@ -27,13 +27,8 @@ var (
 	errStillMember    = errors.New("remove the node from the cluster first")
 )
 
-// voteMovedMark begins the detail of the refusal that tells a node to join again. It is on the wire. voteMovedAdvice follows it
-// for older versions, which only print the detail.
-const (
-	voteMovedMark   = "the vote of replica %d has moved"
-	voteMovedAdvice = ": keep its data directory. It rejoins by itself from version 0.5.0 on; with an older one, " +
-		"run millrace cluster recover --rejoin --accept-loss --data-dir DIR, and start it with --join"
-)
+// voteMovedMark is the detail of the refusal that tells a node to join again. It is on the wire.
+const voteMovedMark = "the vote of replica %d has moved"
 
 // SetVote promotes a non-voting replica, or takes a voter out of the raft group. It changes nothing unless the members are
 // still those of seen, so that two callers cannot both act on one state. The caller must have checked that a quorum remains.
@@ -76,7 +71,7 @@ func (m *Image) VoteMoved(node int32) bool {
 // refuseRemoved returns the refusal of a peer whose replica was removed.
 func refuseRemoved(m *Image, p transport.Identity) *transport.Refusal {
 	if m.VoteMoved(p.NodeID) && m.Broker(p.NodeID).DirectoryID == UUID(p.DirectoryID) {
-		return transport.Refuse(transport.RefusedRemoved, voteMovedMark+voteMovedAdvice, p.ReplicaID)
+		return transport.Refuse(transport.RefusedRemoved, voteMovedMark, p.ReplicaID)
 	}
 	return transport.Refuse(transport.RefusedRemoved, "replica %d of node %d", p.ReplicaID, p.NodeID)
 }

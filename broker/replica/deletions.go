@@ -105,7 +105,7 @@ func (p *Partition) holdDeletions() {
 }
 
 // isStale reports whether a replica of a compacted topic may have missed deletions while its broker was away. This
-// covers leaders of version 0.2.0 and before, whose compaction leaves no traces.
+// covers logs that version 0.2.0 or an earlier one has compacted, which has left no traces.
 func isStale(log *engine.Log, away time.Duration) bool {
 	c := log.Config()
 	return c.Compact && away.Milliseconds() > c.DeleteRetentionMillis && log.AppendedEnd() > log.LogStartOffset()

@@ -81,7 +81,7 @@ func (p *Partition) cutMirrored(epoch int32) (err error) {
 	case m.Cut.Anew || m.Cut.Offset < p.log.LogStartOffset():
 		err = p.log.Reset(m.Cut.Offset)
 	case copying && m.Cut.Offset < p.log.AppendedEnd():
-		// The log may have gaps all the same: from an earlier cleanup.policy, or because a node of version 0.6.0 took the command.
+		// The log may have gaps all the same, from an earlier cleanup.policy.
 		var whole bool
 		if whole, err = truncateIfWhole(p.log, m.Cut.Offset, epoch); !whole {
 			err = p.log.Reset(0)

@@ -157,14 +157,6 @@ func (p *Partition) CheckReader(current int32) (leads bool, err error) {
 	return p.role == leader, p.checkEpoch(current, true)
 }
 
-// OutOfSync reports whether the metadata has this replica outside the ISR, where consumers would wait for records
-// that other replicas have.
-func (p *Partition) OutOfSync() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.outside
-}
-
 func (p *Partition) checkEpoch(current int32, followers bool) error {
 	switch {
 	case p.failed != nil:

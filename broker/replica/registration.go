@@ -10,8 +10,9 @@ type ReadState struct {
 
 	changes uint32 // registrations.changes at that moment
 
-	Leads     bool
-	OutOfSync bool // see Partition.OutOfSync
+	Leads bool
+	// OutOfSync is set if the metadata has this replica outside the ISR, where consumers would wait for records that other replicas have.
+	OutOfSync bool
 	// Steady is set if no change of the state can pass without a mark. It is not set for a follower that is outside the ISR, or
 	// has not agreed with its leader yet.
 	Steady bool

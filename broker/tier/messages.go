@@ -19,7 +19,7 @@ type nodeReport struct {
 	Health     Health            `json:"health"`
 	Suspects   []string          `json:"suspects,omitempty"`
 	Partitions []PartitionStatus `json:"partitions"`
-	// A request with Mend asks only for Mended. A node before 0.6.0 ignores it.
+	// A request with Mend asks only for Mended.
 	Mend   *mend.Request  `json:"mend,omitempty"`
 	Mended *mend.Response `json:"mended,omitempty"`
 }

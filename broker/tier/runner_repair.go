@@ -51,7 +51,7 @@ func (r *Runner) callMender(ctx context.Context, node int32, q mend.Request) (me
 	case err != nil:
 		return mend.Response{}, err
 	case report.Mended == nil:
-		return mend.Response{}, errors.New("it has no store, or runs a version that cannot upload an object again")
+		return mend.Response{}, errors.New("it has no store")
 	}
 	return *report.Mended, nil
 }

@@ -65,7 +65,7 @@ func (m Method[Q, A]) handle(ctx context.Context, from transport.Identity, body 
 }
 
 // Call sends a request to a node and waits for the response. The error is transport.ErrNoMethod if the node does not serve the
-// call, because it is starting or runs an older release.
+// call, because it is starting or the call is newer than its release.
 func (m Method[Q, A]) Call(ctx context.Context, self Node, node int32, request Q) (none A, _ error) {
 	if m.local != nil && node == self.NodeID() {
 		ctx, cancel := m.limit(ctx)

@@ -27,16 +27,11 @@ func TestNumbersAreDistinctAndAscend(t *testing.T) {
 }
 
 func TestEveryCallIsRecorded(t *testing.T) {
-	const firstRecorded = "0.4.0"
 	records := testcalls.Recorded()
 	for _, e := range calls.Table() {
-		release := e.Since
-		if slices.Contains([]string{"0.1.0", "0.2.0", "0.3.0"}, release) {
-			release = firstRecorded
-		}
 		for message, encoding := range map[string]calls.Encoding{"request": e.Request, "response": e.Response} {
-			prefix := fmt.Sprintf("%s/%d-%s", release, e.Number, message)
-			if encoding != calls.Empty && !slices.ContainsFunc(records, func(r string) bool { return strings.HasPrefix(r, prefix) }) {
+			prefix := fmt.Sprintf("%d-%s", e.Number, message)
+			if encoding != calls.Empty && !slices.ContainsFunc(records, func(r string) bool { return strings.HasPrefix(path.Base(r), prefix) }) {
 				t.Errorf("%s has no record %s*.txt; internal/testkit/testcalls/doc.go says how to add it", e.Name, prefix)
 			}
 		}
@@ -52,10 +47,10 @@ func TestEveryCallIsRecorded(t *testing.T) {
 func TestPageHasTheTable(t *testing.T) {
 	var want []string
 	for _, e := range calls.Table() {
-		want = append(want, fmt.Sprintf("| %d | `%s` | %s | %s | %s |", e.Number, e.Name, e.Request, e.Response, e.Since))
+		want = append(want, fmt.Sprintf("| %d | `%s` | %s | %s |", e.Number, e.Name, e.Request, e.Response))
 	}
 	page := string(must.Get(os.ReadFile("../../docs/internals/cluster-protocol.md")))
-	if got := regexp.MustCompile("(?m)^\\| \\d+ \\| `\\w+` \\|(?:[^|\n]*\\|){3}").FindAllString(page, -1); !slices.Equal(got, want) {
+	if got := regexp.MustCompile("(?m)^\\| \\d+ \\| `\\w+` \\|(?:[^|\n]*\\|){2}").FindAllString(page, -1); !slices.Equal(got, want) {
 		t.Errorf("the rows of docs/internals/cluster-protocol.md must begin as follows:\n%s", strings.Join(want, "\n"))
 	}
 }

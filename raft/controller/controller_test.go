@@ -167,7 +167,7 @@ func TestBrokersLiveAndDieUnderAController(t *testing.T) {
 		})
 	}
 	to, _ := f.brokers[1].node.Target(2)
-	if _, err := f.brokers[1].node.Port().Call(t.Context(), to, MethodHeartbeat, Heartbeat{BrokerID: 3}.AppendTo(nil)); err == nil {
+	if _, err := f.brokers[1].node.Port().Call(t.Context(), to, heartbeatMethod.Number, Heartbeat{BrokerID: 3}.AppendTo(nil)); err == nil {
 		t.Error("node 1 speaks for broker 3")
 	}
 	controller := f.controller()

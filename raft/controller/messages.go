@@ -10,9 +10,6 @@ import (
 	"millrace/raft/calls"
 )
 
-// MethodHeartbeat is the number of calls.Heartbeat.
-const MethodHeartbeat uint16 = 16
-
 // heartbeatMethod carries a Heartbeat and its Answer.
 var heartbeatMethod = calls.Method[[]byte, []byte]{Entry: calls.Heartbeat}
 

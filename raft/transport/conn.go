@@ -19,7 +19,6 @@ type Conn struct {
 	in     *bufio.Reader
 	peer   Identity
 	kind   Kind
-	wire   uint16
 	write  struct {
 		sync.Mutex
 		timeout time.Duration
@@ -66,9 +65,6 @@ func (c *Conn) Peer() Identity { return c.peer }
 
 // Kind returns the kind of stream.
 func (c *Conn) Kind() Kind { return c.kind }
-
-// Wire returns the wire version that both ends use.
-func (c *Conn) Wire() uint16 { return c.wire }
 
 // ReadFrame returns the next frame of this stream, of at most limit bytes. The caller owns the payload. ReadFrame
 // also answers pings, so a stream must be read for its peer to keep it open.

@@ -54,6 +54,33 @@ func Refuse(code RefusalCode, format string, args ...any) *Refusal {
 	return &Refusal{Code: code, Detail: fmt.Sprintf(format, args...)}
 }
 
+// refuseOlder returns the refusal of a peer that lacks WireMin. That peer logs the text too.
+func refuseOlder(peer Identity) *Refusal {
+	return Refuse(RefusedVersion, "node %d runs a release before %s, and the newer node cannot run beside it; "+
+		"upgrade the cluster release by release, or with the whole cluster stopped", peer.NodeID, oldestRelease)
+}
+
+// explainVersion returns the error for a welcome with RefusedVersion. A peer checks the version first, so it may be a stranger at a
+// reused address, whose release does not matter.
+func explainVersion(w *welcome, to Target, self Identity) *Refusal {
+	if to.NodeID != NoNode && w.self.NodeID != to.NodeID {
+		return Refuse(RefusedNode, "%s answered", w.self)
+	}
+	if r := sameCluster(w.self, self); r != nil {
+		return r
+	}
+	if w.wire < WireMin {
+		w.detail = refuseOlder(w.self).Detail
+	}
+	return &Refusal{Code: RefusedVersion, Detail: w.detail, ByPeer: true}
+}
+
+// WrongRelease reports whether a handshake failed because the releases of two nodes are too far apart.
+func WrongRelease(err error) bool {
+	refused, ok := errors.AsType[*Refusal](err)
+	return ok && refused.Code == RefusedVersion
+}
+
 // NotReady reports whether a node refused a connection because it is starting or ending. It can be reached, and a
 // later attempt may succeed.
 func NotReady(err error) bool {

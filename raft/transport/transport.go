@@ -31,12 +31,15 @@ const (
 	KindFirstFree Kind = 16
 )
 
-// Wire versions that this version supports. From 2 on replication sends large batches in parts. From 3 on a follower
-// tells its leader which shard holds a replica. From 4 on it may ask to stay out of an ISR.
+// Wire versions that this release supports. WireMin is the highest one of the previous release. The handshake tells nothing else
+// about a peer's release.
 const (
-	WireMin uint16 = 1
+	WireMin uint16 = 4
 	WireMax uint16 = 4
 )
+
+// oldestRelease is the first release that has WireMin.
+const oldestRelease = "0.8.0"
 
 // Handler owns a connection until it returns. The connection is then closed.
 type Handler func(*Conn)
@@ -434,7 +437,7 @@ func (t *Transport) welcome(c *Conn) (Handler, error) {
 	if refused != nil {
 		return nil, fmt.Errorf("%s: %w", h.self, refused)
 	}
-	c.peer, c.kind, c.wire = h.self, h.kind, w.wire
+	c.peer, c.kind = h.self, h.kind
 	c.heard.Store(elapsed())
 	return handler, c.net.SetDeadline(time.Time{})
 }
@@ -442,7 +445,9 @@ func (t *Transport) welcome(c *Conn) (Handler, error) {
 // checkHello checks the rules that apply to every handshake.
 func (t *Transport) checkHello(h *hello, self Identity) *Refusal {
 	switch {
-	case h.wireMin > WireMax || h.wireMax < WireMin || h.wireMin > h.wireMax:
+	case h.wireMax < WireMin:
+		return refuseOlder(h.self)
+	case h.wireMin > WireMax || h.wireMin > h.wireMax:
 		return Refuse(RefusedVersion, "peer speaks %d to %d, this node %d to %d", h.wireMin, h.wireMax, WireMin, WireMax)
 	case h.hasSecret != (len(t.o.Secret) > 0):
 		return Refuse(RefusedSecret, "one side has a cluster secret, the other has none")
@@ -534,7 +539,9 @@ func (t *Transport) greet(ctx context.Context, c *Conn, to Target, kind Kind, se
 		return err
 	}
 	w, err := readWelcome(c)
-	if err != nil {
+	if w != nil && w.code == RefusedVersion {
+		return explainVersion(w, to, self)
+	} else if err != nil {
 		return err
 	}
 	got := w.mac
@@ -564,11 +571,12 @@ func (t *Transport) greet(ctx context.Context, c *Conn, to Target, kind Kind, se
 	if r := t.o.Admit(w.self, kind); r != nil {
 		return r
 	}
-	c.peer, c.kind, c.wire = w.self, kind, w.wire
+	c.peer, c.kind = w.self, kind
 	c.heard.Store(elapsed())
 	return c.net.SetDeadline(time.Time{})
 }
 
+// readWelcome also returns a welcome that refuses this node, together with the refusal.
 func readWelcome(c *Conn) (*welcome, error) {
 	kind, b, err := readFrame(c.in, maxHelloBytes)
 	if errors.Is(err, io.EOF) {
@@ -585,7 +593,7 @@ func readWelcome(c *Conn) (*welcome, error) {
 		return nil, err
 	}
 	if w.code != RefusedNot {
-		return nil, &Refusal{Code: w.code, Detail: w.detail, ByPeer: true}
+		return w, &Refusal{Code: w.code, Detail: w.detail, ByPeer: true}
 	}
 	return w, nil
 }

@@ -478,6 +478,25 @@ func TestNodesOfDifferentVersionsAgreeOnOne(t *testing.T) {
 	}
 }
 
+func TestOlderReleaseIsToldTheWay(t *testing.T) {
+	h := &hello{wireMin: 1, wireMax: WireMin - 1, self: identity(1)}
+	if r := open(t, identity(2), nil).checkHello(h, identity(2)); !strings.Contains(r.Detail, "node 1 runs a release before 0.8.0") {
+		t.Errorf("the refusal is %v", r)
+	}
+}
+
+// A refusal for the version ends a starting node, which a stranger at a reused address must not do.
+func TestOnlyTheReleaseOfAPeerMatters(t *testing.T) {
+	stranger := identity(2)
+	stranger.ClusterID = "another"
+	for peer, want := range map[Identity]RefusalCode{identity(2): RefusedVersion, identity(3): RefusedNode, stranger: RefusedCluster} {
+		w := &welcome{code: RefusedVersion, wire: WireMin - 1, self: peer}
+		if r := explainVersion(w, Target{NodeID: 2}, identity(1)); r.Code != want {
+			t.Errorf("%v of cluster %s: %v", peer, peer.ClusterID, r)
+		}
+	}
+}
+
 func TestQueueDropsItsOldest(t *testing.T) {
 	p := &raftPeer{}
 	for i := range 10 {

@@ -42,8 +42,8 @@ migration: build ## Move records, clients and applications in from real Apache K
 	$(call clients,$(STATIC) TEST_MIGRATION=1,.,-run '^TestMigrat.*$(RUN)',$(MEMORY))
 
 upgrade-test: build ## Upgrade a loaded cluster of the previous release node by node, go back after a crash, and finalize. RUN selects.
-	@tools/dev/previous-release.sh >/dev/null
-	$(call clients,$(STATIC) TEST_PREVIOUS_RELEASE=$$($(CURDIR)/tools/dev/previous-release.sh),.,-run '^TestUpgrade.*$(RUN)')
+	@tools/dev/previous-release.sh >/dev/null && tools/dev/previous-release.sh older >/dev/null
+	$(call clients,$(STATIC) TEST_PREVIOUS_RELEASE=$$($(CURDIR)/tools/dev/previous-release.sh) TEST_OLDER_RELEASE=$$($(CURDIR)/tools/dev/previous-release.sh older),.,-run '^TestUpgrade.*$(RUN)')
 
 idempotence: DURATION = 20m
 idempotence: build ## Restart and pause three nodes for 20 minutes, or DURATION. Producers of four libraries must store each record once.

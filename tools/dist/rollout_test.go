@@ -3,7 +3,6 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -17,11 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"millrace/internal/testkit/must"
-)
-
-var (
-	oldChart  = flag.String("old-chart", "", "directory of the chart of 0.2.0")
-	oldBinary = flag.String("old-binary", "", "the millrace of 0.2.0")
 )
 
 const (
@@ -254,28 +248,5 @@ func TestEmptyVolumesDoNotFormASecondCluster(t *testing.T) {
 			}
 			return strings.Contains(k.logs(name), "waiting for a member of the cluster to admit this node")
 		})
-	}
-}
-
-func TestUpgradeFromTheReleaseBefore(t *testing.T) {
-	if *oldChart == "" || *oldBinary == "" {
-		t.Skip("SKIPPED: the upgrade needs the chart and the binary of the last release: -old-chart and -old-binary")
-	}
-	k := newRunningKube(t)
-	current := k.chart
-	k.chart, k.machines.images["millrace:0.2.0"] = *oldChart, *oldBinary
-	k.install("extraNodes=1")
-	p := k.produce(9092)
-	k.chart = current
-	for range 2 { // the voters, then the extra nodes
-		must.OK(t, k.upgrade())
-		k.rollOut()
-	}
-	p.finish()
-	k.awaitWell()
-	for _, p := range k.pods {
-		if image := p.template.Spec.Containers[0].Image; k.machines.images[image] != "" {
-			t.Errorf("%s runs %s", p.name, image)
-		}
 	}
 }

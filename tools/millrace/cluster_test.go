@@ -15,6 +15,7 @@ import (
 
 	"millrace/broker/cluster/balance"
 	"millrace/broker/cluster/membership"
+	"millrace/raft/controller/plan"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/command/cluster"
@@ -23,13 +24,14 @@ import (
 // fakeAdmin is the admin address of a node. Every look at /cluster takes the next state; the last one stays.
 type fakeAdmin struct {
 	*httptest.Server
-	mu     sync.Mutex
-	states []membership.ClusterStatus
-	fails  int // looks that are answered with 503 first
-	looks  int
-	posts  []string // path and body
-	refuse string   // why a POST is refused
-	moves  int
+	mu       sync.Mutex
+	states   []membership.ClusterStatus
+	fails    int // looks that are answered with 503 first
+	looks    int
+	posts    []string // path and body
+	refuse   string   // why a POST is refused
+	moves    int
+	balanced bool // the controller has begun all moves of a balance
 }
 
 func newFakeAdmin(t *testing.T, states ...membership.ClusterStatus) *fakeAdmin {
@@ -50,6 +52,8 @@ func (f *fakeAdmin) serve(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case strings.HasSuffix(r.URL.Path, "/replicas"):
 		answer(200, []balance.Replica{{Topic: "a"}, {Topic: "a"}, {Topic: "a"}})
+	case strings.HasSuffix(r.URL.Path, "/moves") && f.balanced:
+		answer(200, plan.State{Controller: 1})
 	case r.Method == http.MethodGet && f.fails > 0:
 		f.fails--
 		answer(503, admin.ErrorAnswer{Error: "no quorum"})
@@ -71,8 +75,8 @@ func (f *fakeAdmin) serve(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		if strings.HasSuffix(r.URL.Path, "/balance") {
-			answer(200, admin.BalanceAnswer{Moves: f.moves})
-			f.moves = 0
+			answer(200, admin.BalanceAnswer{Moves: f.moves, Controller: 1})
+			f.moves, f.balanced = 0, f.balanced || f.moves > 0
 			return
 		}
 		w.WriteHeader(204)
@@ -275,7 +279,7 @@ func TestClusterBalanceAndSetRFWaitForTheMoves(t *testing.T) {
 	f := newFakeAdmin(t, moving(2), moving(1), moving(0))
 	f.moves = 2
 	out, errs, err := f.try(t.Context(), "balance", "--interval", "0.001")
-	if err != nil || !strings.Contains(out, "2 move(s): done") || errs != "2 partition(s) moving\n1 partition(s) moving\n0 partition(s) moving\n" {
+	if err != nil || !strings.Contains(out, "2 move(s): done") || errs != "0 partition(s) moving\n2 partition(s) moving\n1 partition(s) moving\n0 partition(s) moving\n" {
 		t.Errorf("%v\n%s%s", err, out, errs)
 	}
 	handing := moving(0)

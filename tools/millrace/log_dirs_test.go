@@ -116,13 +116,15 @@ func TestLogRepairAsksTheHomeForOtherReplicas(t *testing.T) {
 	}
 }
 
-func TestLogCommandsTakeWhatEarlierReleasesTook(t *testing.T) {
+func TestLogCommandsTakeAPathWithACommaButNoSecondBroker(t *testing.T) {
 	first, last := logDir(t), filepath.Join(t.TempDir(), "a,b")
 	if err := os.Rename(logDir(t), last); err != nil {
 		t.Fatal(err)
 	}
-	corruptFifthRecord(t, first)
-	if out, err := runLog(t, "check", "--data-dir", first, "--data-dir", last); err != nil || !strings.Contains(out, "only the last --data-dir") {
+	if out, err := runLog(t, "check", "--data-dir", last); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	if out, err := runLog(t, "check", "--data-dir", first, "--data-dir", last); err == nil || !strings.Contains(err.Error(), "only the directories of this broker") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/testcluster"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -254,7 +255,7 @@ func TestUncleanElectionOfATopicTakesWhoLacksLeast(t *testing.T) {
 	if p := f.Broker(1).Meta.Image().Partition("a", 0); p.Leader != raft.NoLeader {
 		t.Fatalf("%+v", p)
 	}
-	f.Broker(4).Meta.Port().Serve(membership.MethodLogEnds, func(context.Context, transport.Identity, []byte) ([]byte, error) {
+	f.Broker(4).Meta.Port().Serve(calls.LogEnds.Number, func(context.Context, transport.Identity, []byte) ([]byte, error) {
 		f.Member(4).ServeLogEnds() // from the next question on
 		return nil, errors.New("not now")
 	})

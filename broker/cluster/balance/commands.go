@@ -17,11 +17,7 @@ import (
 	"millrace/raft/transport"
 )
 
-// Errors of the calls that need the controller.
-var (
-	ErrOldController = errors.New("the controller runs an older version, which does not report its moves")
-	errNoController  = errors.New("the cluster has no controller now; millrace cluster status says which nodes are missing")
-)
+var errNoController = errors.New("the cluster has no controller now; millrace cluster status says which nodes are missing")
 
 // ErrEndless is wrapped by the errors of drains that could begin, but not end.
 var ErrEndless = errors.New("--force moves what can move")
@@ -37,7 +33,7 @@ func (b *Balancer) askController(ctx context.Context, q controllerRequest) (Answ
 	}
 	a, err := b.toController.Call(ctx, b.o.Meta, id, q)
 	if errors.Is(err, transport.ErrNoMethod) {
-		err = ErrOldController
+		err = errNoController // it is starting
 	} else if errors.Is(err, calls.ErrNoAddress) {
 		err = fmt.Errorf("the address of node %d is not known", id)
 	}
@@ -105,15 +101,10 @@ func (b *Balancer) State(ctx context.Context, moves int) (*plan.State, error) {
 
 // Balance has the controller balance the cluster, or only says what it would do.
 func (b *Balancer) Balance(ctx context.Context, dryRun bool) (Answer, error) {
-	a, err := b.askController(ctx, controllerRequest{Balance: true, DryRun: dryRun})
-	if errors.Is(err, ErrOldController) {
-		a.Forecast, err = b.balance(ctx, dryRun)
-	}
-	return a, err
+	return b.askController(ctx, controllerRequest{Balance: true, DryRun: dryRun})
 }
 
-// balance predicts a balance, and unless dryRun is set begins it. Under an older controller it starts one batch of plain
-// reassignments, and the forecast has only those.
+// balance predicts a balance, and unless dryRun is set begins it.
 func (b *Balancer) balance(ctx context.Context, dryRun bool) (*plan.Forecast, error) {
 	if err := b.lock(ctx); err != nil {
 		return nil, err
@@ -121,7 +112,6 @@ func (b *Balancer) balance(ctx context.Context, dryRun bool) (*plan.Forecast, er
 	defer b.unlock()
 	in := b.input(ctx)
 	f := plan.Predict(in, b.memory, true)
-	var err error
 	switch {
 	case dryRun:
 	case in.Policy.Paused:
@@ -131,24 +121,10 @@ func (b *Balancer) balance(ctx context.Context, dryRun bool) (*plan.Forecast, er
 		b.memory.Ask(in.Now)
 		b.round(ctx)
 	default:
-		f.Moves, err = b.start(ctx, &in, firstBatch(f.Moves), false)
+		return nil, errNoController
 	}
 	f.Count, f.Moves = len(f.Moves), f.Moves[:min(len(f.Moves), listedMax)]
-	return &f, err
-}
-
-// batchMax limits the moves that start at once under an older controller.
-const batchMax = 500
-
-// firstBatch returns the first moves of racks and balance, one for each partition.
-func firstBatch(moves []plan.Move) (batch []plan.Move) {
-	taken := map[plan.Key]bool{}
-	for _, v := range moves {
-		if k := (plan.Key{TopicID: v.TopicID, Partition: v.Partition}); !taken[k] && v.Reason > raft.MoveDrain && len(batch) < batchMax {
-			batch, taken[k] = append(batch, v), true
-		}
-	}
-	return batch
+	return &f, nil
 }
 
 func (b *Balancer) errPaused() error {
@@ -225,7 +201,7 @@ func (b *Balancer) Pause(ctx context.Context, d time.Duration) (until time.Time,
 }
 
 // Maintain puts a node into maintenance for a time from now, and returns the end. A time of 0 ends the maintenance. It returns when
-// the controller has cancelled its moves to the node, unless that runs 0.4.0.
+// the controller has cancelled its moves to the node.
 func (b *Balancer) Maintain(ctx context.Context, node int32, d time.Duration) (until time.Time, err error) {
 	if b.o.Meta.Image().Broker(node) == nil {
 		return until, fmt.Errorf("broker %d is not registered", node)
@@ -233,7 +209,7 @@ func (b *Balancer) Maintain(ctx context.Context, node int32, d time.Duration) (u
 	if until, err = b.setEnd(ctx, strconv.Itoa(int(node)), raft.MaintenanceKey, d); err != nil || d == 0 || !receives(b.o.Meta.Image(), node) {
 		return until, err
 	}
-	if _, err = b.askForReview(ctx, false); err != nil && !errors.Is(err, errCannotCancel) {
+	if _, err = b.askForReview(ctx, false); err != nil {
 		return until, fmt.Errorf("node %d is in maintenance, but replicas may still be moving to it: %w", node, err)
 	}
 	return until, nil
@@ -259,7 +235,7 @@ func setting(broker, key, value string) raft.ConfigChange {
 	return c
 }
 
-// alter changes a setting that older versions would ignore.
+// alter changes a setting that needs raft.BalanceLevel.
 func (b *Balancer) alter(ctx context.Context, change raft.ConfigChange) error {
 	if level := b.o.Meta.Image().Level; level < raft.BalanceLevel {
 		return fmt.Errorf("this needs metadata level %d, and the cluster has level %d; when all nodes run this version, run: millrace cluster finalize", raft.BalanceLevel, level)

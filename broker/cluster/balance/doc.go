@@ -6,7 +6,6 @@
 //	any node     takes the commands of operators, and passes those to the controller that need its memory (commands.go, stop.go)
 //
 // A standalone broker is its own controller. Reports and rates are never stored; the metadata has only the decisions.
-// Nodes of a version without this package refuse its calls, and the planner then counts their replicas.
 //
 // # Threads and locks
 //

@@ -6,9 +6,6 @@ import (
 	"millrace/broker/cluster/copyrate"
 )
 
-// Held is the rate while nothing may be copied.
-const Held = copyrate.Held
-
 // limit is the rate at which this node copies for the planner.
 type limit struct {
 	copyrate.Limit
@@ -30,7 +27,7 @@ func (b *Balancer) Pace() {
 }
 
 // CopyRate returns the bytes per second that this node may send for the planner's moves, and that it may receive. 0 means no
-// limit, and Held none at all.
+// limit, and copyrate.Held none at all.
 func (b *Balancer) CopyRate() int64 { return b.limit.Rate() }
 
 // DiskRate is CopyRate for the moves between this node's directories. Those of operators share it while the planner has any.

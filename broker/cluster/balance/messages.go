@@ -49,9 +49,9 @@ type controllerRequest struct {
 
 // Answer is the controller's response.
 type Answer struct {
-	// State is nil for a dry run, and if the controller runs an older version.
+	// State is nil for a dry run.
 	State    *plan.State
 	Forecast *plan.Forecast
-	// Stop is nil unless a review was asked for and the controller knows that request.
+	// Stop is nil unless a review was asked for.
 	Stop *Stop
 }

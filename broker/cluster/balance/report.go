@@ -79,8 +79,6 @@ func (b *Balancer) reportOf(ctx context.Context, node int32, q reportRequest) (*
 	for {
 		page, err := b.toReport.Call(ctx, b.o.Meta, node, q)
 		switch {
-		case errors.Is(err, transport.ErrNoMethod):
-			return &plan.Report{}, nil
 		case err != nil:
 			return nil, err
 		case whole.Dirs != nil && len(whole.Dirs) != len(page.Report.Dirs):

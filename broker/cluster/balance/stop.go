@@ -2,7 +2,6 @@ package balance
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"millrace/raft"
@@ -18,16 +17,11 @@ type Stop struct {
 	Mode    plan.Mode `json:"mode"`
 }
 
-var errCannotCancel = errors.New("the controller runs an older version, which does not cancel its moves; millrace cluster pause holds them")
-
 // StopBalance has the controller end a balance, and cancel its moves.
 func (b *Balancer) StopBalance(ctx context.Context) (*Stop, error) { return b.askForReview(ctx, true) }
 
 func (b *Balancer) askForReview(ctx context.Context, stop bool) (*Stop, error) {
 	a, err := b.askController(ctx, controllerRequest{Review: b.o.Meta.Image().Index, Stop: stop})
-	if err == nil && a.Stop == nil {
-		err = errCannotCancel
-	}
 	return a.Stop, err
 }
 

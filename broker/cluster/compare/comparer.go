@@ -128,7 +128,7 @@ func (r *Round) Add(broker int32, resp Response) {
 	}
 	// Another process than the image knows may have left the ISR and ELR, because it has lost records.
 	known := r.img.Broker(broker)
-	current := known != nil && (resp.BrokerEpoch == known.Epoch || resp.BrokerEpoch == anyEpoch)
+	current := known != nil && resp.BrokerEpoch == known.Epoch
 	for i, e := range r.asked[broker] {
 		l := resp.Logs[i]
 		// The elected replica has been eligible all the time, so nothing was committed since its previous process ended.

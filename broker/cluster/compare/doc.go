@@ -6,8 +6,6 @@
 //	replica.Set.Compared <──── Comparer.Finish <────┘
 //	raft.Propose <─────────────────┘  hands the lead to the replica that has more
 //
-// The elected replica compares, and not the controller, so nodes of earlier releases take part.
-//
 // # Contract
 //
 // A witness is another replica that has every committed record unless its own disk is at fault: a member of the ISR or ELR. Without

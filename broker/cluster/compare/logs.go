@@ -53,5 +53,5 @@ func (l Log) exceeds(own Log, ends epochEnds, s standing) (more, committed bool)
 	}
 	// Any replica may lead if its log continues the elected one, unless it would bring deleted records back.
 	continues := shared == own.End && (l.SharedEpoch == own.Epoch || own.Epoch < 0 && own.End == 0)
-	return continues && (l.Start >= own.Start || l.Start < 0 && own.Start == 0), false
+	return continues && l.Start >= own.Start, false
 }

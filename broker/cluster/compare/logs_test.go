@@ -72,22 +72,6 @@ func TestWhichLogExceedsTheElectedOne(t *testing.T) {
 	}
 }
 
-func TestLogsOfAnEarlierReleaseAreCompared(t *testing.T) {
-	own := history{[]int64{1, 0}, 0, 80, 90}
-	for _, c := range []struct {
-		epoch           int32
-		end             int64
-		witness, anyone bool
-	}{{1, 90, false, false}, {1, 100, true, true}, {2, 100, true, false}, {0, 100, false, false}, {-1, -1, false, false}} {
-		l := OfEarlierRelease([]Question{{Epoch: 1}}, func(Question) (int32, int64, bool) { return c.epoch, c.end, c.end >= 0 }).Logs[0]
-		for witness, want := range map[bool]bool{true: c.witness, false: c.anyone} {
-			if more, _ := l.exceeds(own.log(), own.ends, standing{witness: witness}); more != want {
-				t.Errorf("epoch %d to %d, witness %t: more is %t", c.epoch, c.end, witness, more)
-			}
-		}
-	}
-}
-
 func TestLogEndsAtDamageThatWouldReturnTheLead(t *testing.T) {
 	for from, want := range map[int64]int64{70: 100, 80: 100, 90: 90} { // committed; the elected replica has it; neither
 		l := history{[]int64{1, 0}, 0, 80, 100}.log()

@@ -21,7 +21,7 @@ type Question struct {
 // Response has a Log for each Question, in the same order.
 type Response struct {
 	Logs []Log
-	// BrokerEpoch is that of the responding process. It is 0 until that has registered, and anyEpoch for an earlier release.
+	// BrokerEpoch is that of the responding process. It is 0 until that has registered.
 	BrokerEpoch int64
 	// Age is how long ago, at most, the replicas with Log.WasEligible were eligible.
 	Age time.Duration
@@ -43,23 +43,4 @@ type Log struct {
 	// WasEligible means that the replica was in the ISR or ELR until its process registered, and that the registration
 	// has not named it as one that lacks records.
 	WasEligible bool
-}
-
-// anyEpoch is the Response.BrokerEpoch of a process that does not tell its own.
-const anyEpoch = -1
-
-// OfEarlierRelease returns the Response of a node that reports only the newest leader epoch and the end of each log.
-func OfEarlierRelease(questions []Question, end func(Question) (epoch int32, end int64, intact bool)) Response {
-	resp := Response{Logs: make([]Log, len(questions)), BrokerEpoch: anyEpoch}
-	for i, q := range questions {
-		epoch, end, intact := end(q)
-		if !intact {
-			continue
-		}
-		l := &resp.Logs[i]
-		if *l = (Log{Intact: true, Epoch: epoch, Start: -1, HighWatermark: -1, End: end, SharedEpoch: -1, SharedEnd: -1}); epoch == q.Epoch {
-			l.SharedEpoch, l.SharedEnd = epoch, end
-		}
-	}
-	return resp
 }

@@ -3,7 +3,6 @@ package handover
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -51,11 +50,6 @@ type Answer struct {
 	Moves       []replica.Readiness // for each move of the question
 	Stopping    bool                // the broker is about to stop, so it must get no leadership
 	SteppedBack bool                // its disk is slow, so it gets no leadership by an optional move
-}
-
-// Unprepared returns the answer that stands for a broker of a release that cannot be asked.
-func Unprepared(q Question) Answer {
-	return Answer{Moves: slices.Repeat([]replica.Readiness{replica.Ready}, len(q.Moves))}
 }
 
 // Respond prepares the moves of a question. It does not block.

@@ -5,8 +5,6 @@
 //     their successors are ready. The controller, the balancer and the handlers of admin requests call it before they propose.
 //   - Agent.Stop prepares all partitions of a broker before the broker announces a controlled shutdown.
 //
-// A leader of a release without this call counts as ready.
-//
 // The package has no goroutine and no clock of its own: it waits only through Cluster, so the simulated cluster runs it too. An Agent
 // is safe for concurrent use.
 package handover

@@ -14,16 +14,13 @@ import (
 
 // An operator's check ends with a comparison of the replicas that are in sync: their log starts (agreement_starts.go), and the live
 // keys of compacted ones (agreement_keys.go). Each follower compares itself with its leader. The leader does that for the followers
-// that take no part in the check, or whose version does not compare. A difference is only reported, because no node can tell
+// that take no part in the check. A difference is only reported, because no node can tell
 // which replica is right.
 
 // differencesMax bounds the differences that a node lists.
 const differencesMax = 100
 
-var (
-	errOutOfSync = errors.New("a replica is out of sync, or the leader has changed")
-	errNoBounds  = errors.New("it runs an older version")
-)
+var errOutOfSync = errors.New("a replica is out of sync, or the leader has changed")
 
 // pair is a replica of this node and one of another, while both are in sync in one leader epoch.
 type pair struct {
@@ -84,23 +81,20 @@ func (x *comparison) holds(r pair) bool {
 }
 
 func (x *comparison) compareWith(ctx context.Context, peer int32, pairs []pair) {
-	_, err := x.h.askForBounds(ctx, peer, nil, nil)
-	older := errors.Is(err, errNoBounds)
-	if !older && x.c.Node == nil {
+	if x.c.Node == nil {
 		pairs = slices.DeleteFunc(pairs, func(r pair) bool { _, leads := r.LeaderEpoch(); return leads })
 	}
+	var err error
 	for some := range slices.Chunk(pairs, inspectedMax) {
 		if err == nil {
 			err = x.compareStarts(ctx, peer, some)
 		}
 		for _, r := range some {
-			if err != nil && !older {
+			if err != nil {
 				x.leaveOut(r, fmt.Errorf("node %d does not respond: %w", peer, err))
 				continue
 			}
-			if x.Replicas++; older {
-				x.leaveOut(r, fmt.Errorf("node %d runs an older version, which does not tell its log start", peer))
-			}
+			x.Replicas++
 			if r.Log().Config().Compact && x.goesOn(ctx) == nil {
 				x.compareKeys(ctx, r)
 			}

@@ -91,8 +91,6 @@ func (x *comparison) readKeys(ctx context.Context, r pair, seed maphash.Seed) (f
 func (x *comparison) sharedStart(ctx context.Context, r pair) (int64, error) {
 	theirs, err := x.h.askForBounds(ctx, r.peer, []dirs.Key{r.key}, []int64{0})
 	switch start := r.Log().LogStartOffset(); {
-	case errors.Is(err, errNoBounds):
-		return start, nil // the reading fails if the other log starts later
 	case err != nil:
 		return 0, err
 	case theirs[0].Missing || theirs[0].HighWatermark > r.Log().AppendedEnd():

@@ -63,13 +63,10 @@ func (x *comparison) compareStarts(ctx context.Context, peer int32, pairs []pair
 
 func (b Bounds) reaches(start int64) bool { return !b.Missing && (b.Start >= start || b.Expiring) }
 
-// askForBounds returns the Bounds of a node's replicas, or errNoBounds.
+// askForBounds returns the Bounds of a node's replicas.
 func (h *Healer) askForBounds(ctx context.Context, node int32, keys []dirs.Key, starts []int64) ([]Bounds, error) {
 	r, err := h.call(ctx, node, Request{Op: opBounds, Keys: keys, Offsets: starts})
-	switch {
-	case refusedWith(err, errNoReplica): // 0.5.0 and 0.6.0 take an unknown request for one about Key
-		return nil, errNoBounds
-	case err == nil && len(r.Bounds) != len(keys):
+	if err == nil && len(r.Bounds) != len(keys) {
 		return nil, fmt.Errorf("it describes %d of %d replicas", len(r.Bounds), len(keys))
 	}
 	return r.Bounds, err

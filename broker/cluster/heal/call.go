@@ -19,9 +19,8 @@ const (
 )
 
 var (
-	errStarting     = errors.New("it is starting")
-	errOlderVersion = errors.New("it is starting, or runs an older version and must be upgraded first")
-	errNoReplica    = errors.New("its replica is offline or gone") // other nodes compare the text
+	errStarting  = errors.New("it is starting")
+	errNoReplica = errors.New("its replica is offline or gone")
 )
 
 // Respond handles a request of a node. It blocks.
@@ -78,18 +77,9 @@ func (h *Healer) call(ctx context.Context, node int32, q Request) (Response, err
 	}
 	r, err := h.o.Call(ctx, node, q)
 	if errors.Is(err, transport.ErrNoMethod) {
-		err = whyUnserved(h.o.Image().Brokers[node])
+		err = errStarting
 	}
 	return r, err
-}
-
-// whyUnserved returns the error for a node that does not serve the call. Callers trust the replicas of an older version unasked,
-// so a starting node, which may still be in the ISR, must not pass for one. The last release without healing has raft.BalanceLevel.
-func whyUnserved(b *raft.Broker) error {
-	if b != nil && b.MaxLevel > raft.BalanceLevel {
-		return errStarting
-	}
-	return errOlderVersion
 }
 
 // Serve makes the Healer respond to the other nodes.

@@ -18,7 +18,7 @@ import (
 const (
 	// handOverAfter is the time that healing gets before an election, and between two searches for a successor.
 	handOverAfter = 2 * time.Second
-	// The time between two elections for one finding doubles up to handOverMax: an operator or an older controller returns the lead.
+	// The time between two elections for one finding doubles up to handOverMax: an operator may return the lead.
 	handOverMax = 10 * time.Minute
 	// probesMax offsets are read on a successor.
 	probesMax = 8
@@ -80,8 +80,7 @@ func (h *Healer) successor(ctx context.Context, img *raft.Image, rp *raft.Partit
 		if id == h.o.NodeID || !img.Serves(rp, id) {
 			continue
 		}
-		// An older version cannot be asked. It stops its replica if a follower finds that damaged.
-		if _, err := h.call(ctx, id, q); err == nil || errors.Is(err, errOlderVersion) || disabledrules.HandOverBlindly {
+		if _, err := h.call(ctx, id, q); err == nil || disabledrules.HandOverBlindly {
 			return id
 		}
 	}

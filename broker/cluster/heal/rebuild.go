@@ -106,7 +106,7 @@ func (h *Healer) compactedBelow(ctx context.Context, k dirs.Key, rp *raft.Partit
 		if id != h.o.NodeID && !h.o.Image().Serves(rp, id) {
 			continue
 		}
-		if got, err := h.call(ctx, id, Request{Op: opCleaned, Key: k}); err == nil { // version 0.5.0 does not know the request
+		if got, err := h.call(ctx, id, Request{Op: opCleaned, Key: k}); err == nil {
 			below = max(below, got.Next)
 		}
 	}

@@ -118,38 +118,18 @@ func (h *Healer) inspectAll(ctx context.Context, asked map[int32][]dirs.Key, pat
 	}
 }
 
-// askToInspect returns those of a node's replicas that are damaged. A node of 0.5.0 tells only its findings, and an older one nothing.
+// askToInspect returns those of a node's replicas that are damaged.
 func (h *Healer) askToInspect(ctx context.Context, node int32, keys []dirs.Key, patience time.Duration) (damaged []dirs.Key, _ error) {
 	end := h.o.Now().Add(patience)
 	for chunk := range slices.Chunk(keys, inspectedMax) {
 		r, err := h.call(ctx, node, Request{Op: opInspect, Keys: chunk, Patience: end.Sub(h.o.Now())})
-		switch {
-		case errors.Is(err, errOlderVersion):
-			return nil, nil
-		case refusedWith(err, errNoReplica): // 0.5.0 takes an unknown request for one about Key
-			return h.askForFindings(ctx, node, keys)
-		case err != nil:
+		if err != nil {
 			return nil, err
 		}
 		damaged = append(damaged, r.Damaged...)
 	}
 	return damaged, nil
 }
-
-// askForFindings is askToInspect for a node of 0.5.0.
-func (h *Healer) askForFindings(ctx context.Context, node int32, keys []dirs.Key) (damaged []dirs.Key, _ error) {
-	for _, k := range keys {
-		if _, err := h.call(ctx, node, Request{Op: opServes, Key: k}); refusedWith(err, errDamagedToo) {
-			damaged = append(damaged, k)
-		} else if err != nil && !refusedWith(err, errNoReplica) {
-			return nil, err
-		}
-	}
-	return damaged, nil
-}
-
-// refusedWith reports whether another node has responded with an error, of which only the text arrives.
-func refusedWith(err, refusal error) bool { return err != nil && err.Error() == refusal.Error() }
 
 // inspect responds to opInspect. It verifies replicas until the patience ends, and returns those that have a finding or cannot be read.
 // A replica that this node has not created yet has no records to lose.

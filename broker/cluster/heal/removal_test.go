@@ -77,7 +77,7 @@ func TestSetRFKeepsTheLastIntactCopy(t *testing.T) {
 	}
 }
 
-// TestReassignmentDoesNotRelyOnAStartingNode has node 1 respond as it does during its recovery, and as 0.4.0 always does.
+// TestReassignmentDoesNotRelyOnAStartingNode has node 1 respond as it does during its recovery.
 func TestReassignmentDoesNotRelyOnAStartingNode(t *testing.T) {
 	t.Parallel()
 	f := testcluster.StartThree(t)
@@ -93,10 +93,6 @@ func TestReassignmentDoesNotRelyOnAStartingNode(t *testing.T) {
 	onlyNode1 := []raft.Reassignment{{TopicID: img.Topic("t").ID, Replicas: []int32{1}}}
 	if err := h.CheckRemovals(t.Context(), onlyNode1)[0]; err == nil || !strings.Contains(err.Error(), "node 1 does not respond (it is starting)") {
 		t.Errorf("a starting node would remain: %v", err)
-	}
-	img.Brokers = map[int32]*raft.Broker{1: {ID: 1, MaxLevel: raft.BalanceLevel}}
-	if err := h.CheckRemovals(t.Context(), onlyNode1)[0]; err != nil {
-		t.Errorf("a node of 0.4.0 would remain: %v", err)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"millrace/internal/testkit/testcalls"
 	"millrace/raft"
-	"millrace/raft/calls"
 	"millrace/raft/controller"
 )
 
@@ -30,15 +29,4 @@ func TestCallsOfReleases(t *testing.T) {
 			return appendLogEnd(appendLogEnd(nil, -1, -1), e[places[1]].Epoch, e[places[1]].End)
 		},
 		func(body []byte) (ends, error) { return decodeLogEnds(body, places) })
-}
-
-func TestExportedNumbersAreThoseOfTheTable(t *testing.T) {
-	for number, call := range map[uint16]calls.Entry{
-		MethodLogEnds: calls.LogEnds, MethodOpen: calls.OpenAddresses, MethodProtocols: calls.Protocols, MethodHealth: calls.Health,
-		MethodLogSizes: calls.LogSizes, controller.MethodHeartbeat: calls.Heartbeat,
-	} {
-		if number != call.Number {
-			t.Errorf("%s is exported as %d, and the table has %d", call.Name, number, call.Number)
-		}
-	}
 }

@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -13,7 +12,6 @@ import (
 	"millrace/engine"
 	"millrace/internal/logging"
 	"millrace/raft"
-	"millrace/raft/controller"
 	"millrace/raft/transport"
 )
 
@@ -153,10 +151,7 @@ func (c *clustered) askReplicas(ctx context.Context, round *compare.Round) {
 // askReplicasOf returns one broker's response to any number of questions.
 func (c *clustered) askReplicasOf(ctx context.Context, broker int32, questions []compare.Question) (all compare.Response, err error) {
 	for part := range slices.Chunk(questions, compare.QuestionsMax) {
-		resp, err := askAnyRelease(
-			func() (compare.Response, error) { return compareMethod.Call(ctx, c.meta, broker, part) },
-			func() (compare.Response, error) { return c.askEarlierRelease(ctx, broker, part) },
-		)
+		resp, err := compareMethod.Call(ctx, c.meta, broker, part)
 		if err != nil {
 			return all, err
 		}
@@ -166,39 +161,6 @@ func (c *clustered) askReplicasOf(ctx context.Context, broker int32, questions [
 		all = compare.Response{Logs: append(all.Logs, resp.Logs...), BrokerEpoch: resp.BrokerEpoch, Age: max(all.Age, resp.Age)}
 	}
 	return all, nil
-}
-
-// askAnyRelease returns the response of current, or that of earlier if the broker has only that method. A starting broker may
-// gain both between the two calls, so it is asked again: the earlier response lacks its log start and its broker epoch.
-func askAnyRelease(current, earlier func() (compare.Response, error)) (compare.Response, error) {
-	if resp, err := current(); !errors.Is(err, transport.ErrNoMethod) {
-		return resp, err
-	}
-	fallback, err := earlier()
-	if err != nil {
-		return fallback, err
-	}
-	if resp, err := current(); !errors.Is(err, transport.ErrNoMethod) {
-		return resp, err
-	}
-	return fallback, nil
-}
-
-// askEarlierRelease asks a broker that has only logEndsMethod.
-func (c *clustered) askEarlierRelease(ctx context.Context, broker int32, questions []compare.Question) (compare.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, compareMethod.Timeout)
-	defer cancel()
-	places, ends := make([]LogPlace, len(questions)), map[LogPlace]controller.LogEnd{}
-	for i, q := range questions {
-		places[i] = LogPlace{q.Topic, q.Partition}
-	}
-	if err := c.addLogEnds(ctx, broker, places, ends); err != nil {
-		return compare.Response{}, err
-	}
-	return compare.OfEarlierRelease(questions, func(q compare.Question) (int32, int64, bool) {
-		e, intact := ends[LogPlace{q.Topic, q.Partition}]
-		return e.Epoch, e.End, intact
-	}), nil
 }
 
 // handOverLeads proposes the commands of a round. The next round repeats what has failed.

@@ -55,7 +55,7 @@ type NodeVerification struct {
 	// Found counts the damaged ranges and logs that the check has met. Left has those that are not healed, and is nil without any.
 	Found int64         `json:"found"`
 	Left  *DamageReport `json:"left,omitempty"`
-	// Compared is nil before Done, and if the node or the one that has asked it runs a version before 0.7.0.
+	// Compared is nil before Done.
 	Compared *Comparison `json:"compared,omitempty"`
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/cluster/balance"
+	"millrace/broker/cluster/copyrate"
 	"millrace/engine/dirs"
 )
 
@@ -64,7 +64,7 @@ func (n *node) ReportDirs(ctx context.Context) {
 func (n *node) moveReplicas(ctx context.Context) {
 	for busy := true; busy && ctx.Err() == nil; {
 		began, budget := n.o.Now(), 0
-		if rate := n.moveRate(); rate == balance.Held {
+		if rate := n.moveRate(); rate == copyrate.Held {
 			return
 		} else if rate > 0 {
 			budget = int(max(rate/int64(time.Second/tendInterval), 1))

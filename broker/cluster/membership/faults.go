@@ -20,13 +20,13 @@ type Faults struct {
 	HangingTransactions int `json:"hanging_transactions,omitempty"`
 	// DamagedPartitions have stored records that fail their checksum.
 	DamagedPartitions int64 `json:"damaged_partitions,omitempty"`
-	// Damage names them. It is nil if there is nothing to report, and for a node of an older version.
+	// Damage names them. It is nil if there is nothing to report.
 	Damage *DamageReport `json:"damage,omitempty"`
 	// Stopped names the replicas that have stopped themselves. It is nil without any.
 	Stopped *StoppedReplicas `json:"stopped_replicas,omitempty"`
 	// Comparing is nil unless elected replicas wait for other nodes.
 	Comparing *ComparisonWait `json:"comparing,omitempty"`
-	// Compaction is the zero value while no partition is due, and for a node of an older version.
+	// Compaction is the zero value while no partition is due.
 	Compaction CompactionBacklog `json:"compaction,omitzero"`
 	// Tier is the zero value while no topic is tiered.
 	Tier TierHealth `json:"tier,omitzero"`

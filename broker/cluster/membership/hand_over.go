@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"time"
 
@@ -85,9 +84,6 @@ func (c *handOverCluster) askOne(ctx context.Context, id int32, q handover.Quest
 	for rest := q.Moves; ; {
 		n := min(len(rest), askedMax)
 		answer, err := c.ask.Call(ctx, c.meta, id, handover.Question{Moves: rest[:n]})
-		if errors.Is(err, transport.ErrNoMethod) {
-			return handover.Unprepared(q), nil
-		}
 		all.Moves, all.Stopping = append(all.Moves, answer.Moves...), answer.Stopping
 		if rest = rest[n:]; err != nil || len(rest) == 0 {
 			return all, err

@@ -8,7 +8,6 @@ import (
 	"millrace/broker/replica"
 	"millrace/engine/dirs"
 	"millrace/raft/calls"
-	"millrace/raft/transport"
 )
 
 func (c *clustered) health() health {
@@ -63,11 +62,7 @@ func (c *clustered) askHealth(ctx context.Context, nodes []int32) map[int32]heal
 		if id == c.o.NodeID {
 			return c.health(), nil
 		}
-		h, err := healthMethod.Call(ctx, c.meta, id, calls.None{})
-		if errors.Is(err, transport.ErrNoMethod) {
-			err = nil
-		}
-		return h, err
+		return healthMethod.Call(ctx, c.meta, id, calls.None{})
 	})
 	return responses
 }

@@ -15,15 +15,6 @@ import (
 	"millrace/raft/controller"
 )
 
-// The numbers of this package's calls, as package calls has them.
-const (
-	MethodLogEnds   uint16 = 32
-	MethodOpen      uint16 = 34
-	MethodProtocols uint16 = 35
-	MethodHealth    uint16 = 36
-	MethodLogSizes  uint16 = 47
-)
-
 var (
 	// logEndsMethod asks a broker where its logs end. The controller uses it before an unclean election to find the replica that
 	// lacks the fewest records.
@@ -51,7 +42,7 @@ var (
 	healthMethod = calls.Method[calls.None, health]{Entry: calls.Health, Timeout: time.Second}
 )
 
-// health is the response to healthMethod. A node of a version without that method counts as healthy.
+// health is the response to healthMethod.
 type health struct {
 	DiskFull bool `json:"disk_full,omitempty"`
 	// Retreated: a disk is full, or was so a short time ago. Other nodes hand no roles to this one.
@@ -65,7 +56,7 @@ type health struct {
 	TokenSecret *string `json:"token_secret,omitempty"`
 	// Dirs is as in NodeStatus.
 	Dirs []dirs.Status `json:"dirs,omitempty"`
-	// Stalls is as in NodeStatus. MovesVotes means that the node's version moves the votes of dead nodes.
+	// Stalls is as in NodeStatus. MovesVotes is always true. The status of 0.8.0 needs it to say that a vote will move.
 	Stalls     []DiskStall `json:"disk_stalls,omitempty"`
 	MovesVotes bool        `json:"moves_votes,omitempty"`
 	// Slow has the slow parts that the node has noticed, of any node. SteppedBack is as in SlowParts.

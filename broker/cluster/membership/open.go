@@ -2,11 +2,9 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"net"
 
 	"millrace/raft/calls"
-	"millrace/raft/transport"
 )
 
 // Open reports whether anyone who can reach the cluster port from another machine can act as a node.
@@ -42,12 +40,8 @@ func (o *Operator) askOpen(ctx context.Context, nodes map[int32]*NodeStatus) {
 			others = append(others, id)
 		}
 	}
-	open, failed := openMethod.CallAll(ctx, o.meta, others, calls.None{})
-	for _, id := range others {
-		n := nodes[id]
-		n.Open = open[id]
-		if host, _, _ := net.SplitHostPort(n.Address); errors.Is(failed[id], transport.ErrNoMethod) && !isLocal(host) {
-			n.Open = []string{n.Address} // its version has no authentication
-		}
+	open, _ := openMethod.CallAll(ctx, o.meta, others, calls.None{})
+	for id, addresses := range open {
+		nodes[id].Open = addresses
 	}
 }

@@ -9,11 +9,12 @@ import (
 
 	"millrace/broker/config"
 	"millrace/raft/calls"
+	"millrace/raft/transport"
 )
 
 // checkProtocols ends the start if a listener of the same name has another protocol on another broker. Brokers
 // redirect clients to the listener of the same name, so that these clients would fail. Brokers that do not answer are
-// ignored.
+// ignored, unless their release is too far from this one.
 func (c *clustered) checkProtocols(ctx context.Context) error {
 	var others []int32
 	for _, b := range c.meta.Image().SortedBrokers() {
@@ -21,8 +22,11 @@ func (c *clustered) checkProtocols(ctx context.Context) error {
 			others = append(others, b.ID)
 		}
 	}
-	protocols, _ := protocolsMethod.CallAll(ctx, c.meta, others, calls.None{})
+	protocols, failed := protocolsMethod.CallAll(ctx, c.meta, others, calls.None{})
 	for _, id := range others {
+		if transport.WrongRelease(failed[id]) {
+			return failed[id]
+		}
 		theirs := protocols[id]
 		for _, name := range slices.Sorted(maps.Keys(theirs)) {
 			if ours := c.o.Protocols[name]; ours != "" && ours != theirs[name] {

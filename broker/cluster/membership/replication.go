@@ -69,14 +69,11 @@ func (c *clustered) ImageApplied() {
 	}
 }
 
-// ErrNoAddress is returned for a broker whose cluster port is not known.
-var ErrNoAddress = calls.ErrNoAddress
-
 // dialBroker connects to another broker's cluster port.
 func (c *clustered) dialBroker(ctx context.Context, id int32, kind transport.Kind) (*transport.Conn, error) {
 	to, ok := c.meta.Target(id)
 	if !ok {
-		return nil, ErrNoAddress
+		return nil, calls.ErrNoAddress
 	}
 	return c.meta.Port().Dial(ctx, to, kind)
 }

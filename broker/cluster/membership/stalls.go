@@ -146,7 +146,7 @@ func (n *node) diskStalls() []DiskStall {
 	return nil
 }
 
-// addHeardHangs names the hanging disks that only heartbeats report: the node runs an older version, or has not responded.
+// addHeardHangs names the hanging disks that only heartbeats report: the node has not responded.
 func (c *clustered) addHeardHangs(nodes []int32, healths map[int32]health) map[int32]health {
 	for _, id := range nodes {
 		if ago, beat, ok := c.controller.Heard(id); ok && ago < hangAfter && beat.FlushAge >= hangAfter && len(healths[id].Stalls) == 0 {

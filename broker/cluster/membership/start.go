@@ -229,7 +229,7 @@ func (c *clustered) logWait(line string) (done func()) {
 
 // serveCalls responds to the other nodes from now on.
 func (c *clustered) serveCalls() {
-	c.serveComparisons() // first, because a broker that serves only ServeLogEnds passes for one of an earlier release
+	c.serveComparisons()
 	c.ServeLogEnds()
 	logSizesMethod.Serve(c.meta, c.o.serveLogSizes)
 	openMethod.Serve(c.meta, func(context.Context, transport.Identity, calls.None) ([]string, error) { return c.openHere(), nil })

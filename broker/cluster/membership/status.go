@@ -24,7 +24,7 @@ type ClusterStatus struct {
 	Balance *plan.State `json:"balance,omitempty"`
 	// Tolerance is nil without a controller, and for a standalone broker.
 	Tolerance *Tolerance `json:"tolerance,omitempty"`
-	// VotesMove means that the controller's version moves the votes of dead nodes.
+	// VotesMove means that the controller has responded, and so moves the votes of dead nodes.
 	VotesMove bool `json:"votes_move,omitempty"`
 	// CopiedSettings are in force whatever the nodes' files say, although no command is known to have set them.
 	CopiedSettings []CopiedSetting `json:"copied_settings,omitempty"`
@@ -70,7 +70,7 @@ type NodeStatus struct {
 	Dirs []dirs.Status `json:"dirs,omitempty"`
 	// Certificates are those of its listeners and its cluster port.
 	Certificates []Certificate `json:"certificates,omitempty"`
-	// Release is the version of its program. It is empty if the node has not responded, or runs 0.7.0 or older.
+	// Release is the version of its program. It is empty if the node has not responded.
 	Release string `json:"release,omitempty"`
 	// Authorizer says whether it checks ACLs; nil if it has not told.
 	Authorizer *bool `json:"authorizer,omitempty"`

@@ -10,5 +10,5 @@
 // withdraws its own announcement and tries again after a random pause.
 //
 // Only a node that was asked to stop serves the method of the cluster port. So a node that does not know the method
-// stays, whatever its version. Nothing is stored.
+// stays. Nothing is stored.
 package stopturn

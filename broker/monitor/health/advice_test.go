@@ -57,7 +57,7 @@ func TestAdviceFitsTheCause(t *testing.T) {
 		}, "! 2 partition(s) depend on one rack|the spreading has begun", "cluster balance"},
 		{"a dead voter", "abcc", kill, "moves by itself|remove 3 and millrace cluster add 4", ""},
 		{"in mode off", "abcc", func(s *status) { kill(s); s.Balance.Mode = plan.Off }, "cluster add 4", "by itself"},
-		{"under an older controller", "abcc", func(s *status) { kill(s); s.VotesMove = false }, "cluster add 4", "by itself"},
+		{"under a silent controller", "abcc", func(s *status) { kill(s); s.VotesMove = false }, "cluster add 4", "by itself"},
 		{"the last of its rack", "abcab", kill, "run millrace cluster add 4 and millrace cluster add 5", "by itself"},
 		{"a repair", "abcc", func(s *status) {
 			kill(s)
@@ -75,7 +75,6 @@ func TestAdviceFitsTheCause(t *testing.T) {
 			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, NeedsNode: true}}
 		}, "start it. If it is lost, replace it", ""},
 		{"damage without a copy", "abc", stuck("millrace log repair --data-dir /d secret:0"), "run: millrace log repair", "upgrade"},
-		{"the same on 0.5.0", "abc", stuck("millrace log repair --data-dir /d"), "all its partitions, so upgrade it first", ""},
 		{"a hanging disk", "abc", func(s *status) {
 			s.Nodes[2].State, s.Nodes[2].Stalls = membership.NodeFenced, []membership.DiskStall{{Path: "/secret", Hangs: 9000}}
 			s.Balance.Obstacles = []plan.Obstacle{{Reason: raft.MoveRepair, Kind: plan.Impossible, Place: plan.Place{Node: 3}, NeedsNode: true, Why: "set-rf"}}

@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,16 +11,11 @@ import (
 // damageNamedMax is the number of findings of one node that a problem names.
 const damageNamedMax = 5
 
-// endsInPartition matches a repair command that names its partitions.
-var endsInPartition = regexp.MustCompile(` [\w.-]+:\d+$`)
-
 func damagedRecords(r *report) {
 	for _, n := range r.Nodes {
 		switch {
 		case n.DamagedPartitions == 0:
-		case n.Damage == nil: // an older version, which does not heal
-			r.add("%d partition(s) on node %d have damaged records: its broker log names them; stop the node and run millrace log repair", n.DamagedPartitions, n.ID)
-		case len(n.Damage.List) == 0:
+		case n.Damage == nil || len(n.Damage.List) == 0:
 			r.add("%d partition(s) on node %d have damaged records: millrace cluster status names them", n.DamagedPartitions, n.ID)
 		default:
 			r.add("%d partition(s) on node %d have damaged records: %s", n.DamagedPartitions, n.ID, DescribeDamage(n.Damage, damageNamedMax))
@@ -48,11 +42,8 @@ func DescribeDamage(report *membership.DamageReport, most int) string {
 		return text + ". The node is healing them"
 	}
 	text += ". Nothing is removed, but healing fails for " + strings.Join(obstacles, ". It fails for ")
-	switch {
-	case report.Repair == "":
+	if report.Repair == "" {
 		return text
-	case !endsInPartition.MatchString(report.Repair):
-		text += ". The node runs 0.5.0, whose repair gives up the damaged records of all its partitions, so upgrade it first if you can"
 	}
 	return text + ". If no intact copy can return, stop the node and run: " + report.Repair
 }

@@ -51,7 +51,7 @@ func leaderless(s *membership.ClusterStatus) string {
 // waysToALeader is leaderless without the warning about partial copies.
 func waysToALeader(s *membership.ClusterStatus) string {
 	p := &s.Partitions
-	if len(p.Leaderless) == 0 { // an older node does not list them
+	if len(p.Leaderless) == 0 {
 		return ": start the nodes that hold them"
 	}
 	text := ": " + waitingList(p.Leaderless, p.Offline)

@@ -89,7 +89,7 @@ func obstacles(r *report) {
 	}
 	for _, o := range r.Balance.Obstacles {
 		if n, _ := r.Node(o.Node); o.NeedsNode && o.Reason == raft.MoveRepair && (o.Kind == plan.Waiting || n.Reachable && n.DiskHangs()) {
-			continue // the replicas are expected back, and a controller of 0.5.0 would advise a lower replication factor
+			continue // the replicas are expected back
 		}
 		r.add("%s", o)
 	}

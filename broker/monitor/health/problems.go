@@ -115,7 +115,7 @@ func fullDisks(r *report) {
 	}
 }
 
-// toFree says how much space a full disk lacks. Nodes before 0.7.0 report no bytes, and neither does a disk that lacks something else.
+// toFree says how much space a full disk lacks. A disk that lacks something else reports no bytes.
 func toFree(bytes int64) string {
 	if bytes <= 0 {
 		return "The broker log says how much must be free"

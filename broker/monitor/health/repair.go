@@ -29,9 +29,6 @@ func Repairs(s *membership.ClusterStatus) (all []Repair) {
 			all = append(all, describeProgress(subject, p, !b.PausedUntil.IsZero()))
 		}
 	}
-	if n := b.Moving[raft.MoveRepair]; n > 0 && len(b.Progress) == 0 { // the controller runs an older version
-		all = append(all, Repair{Text: fmt.Sprintf("a repair is running: %d partition(s) are being copied", n)})
-	}
 	for _, c := range b.Repairs {
 		wait := time.Duration(max(c.Seconds, 1)) * time.Second
 		text := fmt.Sprintf("the repair of node %d begins in %v: its replicas are then rebuilt on other nodes, unless they return", c.Node, wait)

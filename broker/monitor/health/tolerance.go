@@ -11,7 +11,7 @@ import (
 )
 
 // MayFail says which single node or rack may fail now. The first line is the verdict, and the others give the reasons. It returns
-// nil without a controller, and for the status of an older version.
+// nil without a controller.
 func MayFail(s *membership.ClusterStatus) []string {
 	t := s.Tolerance
 	if t == nil {

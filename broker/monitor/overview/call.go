@@ -57,7 +57,7 @@ func missing(failed map[int32]error, what string) (lines []string) {
 		why := "does not respond"
 		switch err := failed[node]; {
 		case errors.Is(err, transport.ErrNoMethod):
-			why = "runs an older version, or is starting"
+			why = "is starting"
 		case errors.Is(err, context.DeadlineExceeded):
 			why = "did not respond in time"
 		}

@@ -74,17 +74,17 @@ func TestOverviewShowsTheWholeClusterOnAnyNode(t *testing.T) {
 		t.Errorf("the metrics of g7 add up to %v", metrics)
 	}
 
-	// Node 3 behaves like an older version, and node 2 fails.
+	// Node 3 behaves as during its start, and node 2 fails.
 	for _, call := range []calls.Entry{calls.Counters, calls.Offsets, calls.Timestamps, calls.Groups, calls.Group} {
 		f.Broker(3).Meta.Port().Serve(call.Number, nil)
 		f.Broker(2).Meta.Port().Serve(call.Number, func(context.Context, transport.Identity, []byte) ([]byte, error) { return nil, errors.New("broken") })
 	}
 	topic := must.Get(f.Broker(1).Overview().Topic(ctx, "orders"))
-	if !slices.EqualFunc(topic.Missing, []string{"node 2 does not respond", "node 3 runs an older version"}, strings.HasPrefix) || topic.Unreported != 4 {
+	if !slices.EqualFunc(topic.Missing, []string{"node 2 does not respond", "node 3 is starting"}, strings.HasPrefix) || topic.Unreported != 4 {
 		t.Errorf("%q, %+v", topic.Missing, topic.TopicSummary)
 	}
 	for _, p := range topic.List {
-		if want := map[int32]int64{1: records, 2: lag.Unknown, 3: records}[p.Leader]; p.End != want {
+		if want := map[int32]int64{1: records, 2: lag.Unknown, 3: lag.Unknown}[p.Leader]; p.End != want {
 			t.Errorf("partition %d on node %d ends at %d", p.Index, p.Leader, p.End)
 		}
 	}

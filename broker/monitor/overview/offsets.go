@@ -2,14 +2,12 @@ package overview
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"millrace/broker/cluster/membership"
 	"millrace/broker/monitor/lag"
 	"millrace/broker/replica"
 	"millrace/raft"
-	"millrace/raft/transport"
 )
 
 var unknownOffsets = Offsets{lag.Unknown, lag.Unknown, lag.Unknown}
@@ -50,20 +48,5 @@ func (c *Collector) offsets(ctx context.Context, topics []*raft.Topic) (all map[
 		}
 	}
 	failed = callLeaders(ctx, c.o.Meta, c.askOffsets, places, func(at membership.LogPlace, o Offsets) { all[at.Topic][at.Partition] = o })
-
-	older := map[int32][]membership.LogPlace{}
-	for node, err := range failed {
-		if errors.Is(err, transport.ErrNoMethod) {
-			older[node] = places[node]
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
-	defer cancel()
-	ends, _ := c.o.Member.LogEnds(ctx, older)
-	for _, found := range ends {
-		for at, e := range found {
-			all[at.Topic][at.Partition].End = e.End
-		}
-	}
 	return all, failed
 }

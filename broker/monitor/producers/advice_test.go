@@ -111,7 +111,7 @@ func TestCallersThatWaitAreNeverToldToLinger(t *testing.T) {
 			"linger: [waits: linger.ms=0] [does-not-wait: ]",
 		},
 		{
-			"the same with another clock, or on 0.4.0", Java, func(s *subject) { s.sends(170, 16) },
+			"the same with another clock", Java, func(s *subject) { s.sends(170, 16) },
 			"batches: [does-not-wait: ...linger.ms=20] [waits: linger.ms=0]",
 		},
 		{"callers that do not linger", Sarama, func(s *subject) { s.sends(800, 8); s.Fresh = 0.9 }, "batches: [does-not-wait: ...Frequency = 10*...] [waits: ]"},

@@ -44,10 +44,8 @@ func (s *subject) clusterLimit() string {
 	case i < 0:
 	case found:
 		cause = fmt.Sprintf("replication mostly waits for %s; %s", f, cause)
-	case s.nodes[i].MeasuresFollowers():
-		cause = "it mostly waits for followers, and no node stands out; " + cause
 	default:
-		cause = fmt.Sprintf("node %d mostly waits for its follower %d; %s", s.nodes[i].ID, s.nodes[i].SlowestFollower, cause)
+		cause = "it mostly waits for followers, and no node stands out; " + cause
 	}
 	return fmt.Sprintf("The cluster takes %.0f ms for a request; %s.", s.RequestMillis, cause)
 }

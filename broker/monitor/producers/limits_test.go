@@ -19,7 +19,7 @@ func TestNoMoreProducersAreAdvisedWhileTheClusterIsTheLimit(t *testing.T) {
 		{40, Node{ID: 3, FlushMillis: 150, WALBusy: 1, BytesPerFlush: 1 << 20, OnlyFollows: true}, "add producers"}, // it has stepped back
 		{80, Node{ID: 2, FlushMillis: 60, BytesPerFlush: 16 << 20, WALBusy: 1}, "The disk of node 2 writes at its full speed"},
 		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3}, "node 1 mostly waits for its follower 3"},
-		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3, FollowerMillis: &map[int32]float64{2: 550, 3: 580}}, "waits for the link of node 1"},
+		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3, FollowerMillis: map[int32]float64{2: 550, 3: 580}}, "waits for the link of node 1"},
 	} {
 		s := wellTuned(FranzGo)
 		s.RequestMillis, s.nodes[1] = tc.requestMillis, tc.node
@@ -30,7 +30,7 @@ func TestNoMoreProducersAreAdvisedWhileTheClusterIsTheLimit(t *testing.T) {
 }
 
 func TestOnlyLeadersAndTheirInSyncFollowersAreAwaited(t *testing.T) {
-	leader := Node{ID: 1, SlowestFollower: 2, FollowerMillis: &map[int32]float64{2: 3, 3: 1}}
+	leader := Node{ID: 1, SlowestFollower: 2, FollowerMillis: map[int32]float64{2: 3, 3: 1}}
 	follower := func(id int32) Node { return Node{ID: id, SlowestFollower: -1, OnlyFollows: true} }
 	nodes := []Node{leader, follower(2), follower(3), follower(4)}
 	if got := Awaited(nodes); !slices.Equal(got, nodes[:3]) {

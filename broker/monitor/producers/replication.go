@@ -8,15 +8,12 @@ import (
 )
 
 // SlowReplication returns the part that holds up the replication between nodes. The follower's own flushes tell its disk from a link. It
-// returns false if the leaders wait for their followers alike, or if their versions do not measure that.
+// returns false if the leaders wait for their followers alike.
 func SlowReplication(nodes []Node) (pace.Finding, bool) {
 	var waits []pace.Wait
 	for _, n := range nodes {
-		if !n.MeasuresFollowers() {
-			continue
-		}
-		for _, id := range slices.Sorted(maps.Keys(*n.FollowerMillis)) {
-			waits = append(waits, pace.Wait{Leader: n.ID, Follower: id, Millis: (*n.FollowerMillis)[id]})
+		for _, id := range slices.Sorted(maps.Keys(n.FollowerMillis)) {
+			waits = append(waits, pace.Wait{Leader: n.ID, Follower: id, Millis: n.FollowerMillis[id]})
 		}
 	}
 	f, ok := pace.Blame(waits)
@@ -32,9 +29,6 @@ func SlowReplication(nodes []Node) (pace.Finding, bool) {
 	return pace.Finding{Node: f.Node, Part: pace.Disk, Leader: pace.NoNode, Millis: nodes[i].LatencyMillis()}, f.Node == longest.Follower
 }
 
-// MeasuresFollowers reports whether the node has told how long it waits for each follower.
-func (n Node) MeasuresFollowers() bool { return n.FollowerMillis != nil && len(*n.FollowerMillis) > 0 }
-
 // LatencyMillis returns the time that a flush takes for the records that wait for it.
 func (n Node) LatencyMillis() float64 { return max(n.CommitMillis, n.FlushMillis) }
 
@@ -43,7 +37,7 @@ func (n Node) LatencyMillis() float64 { return max(n.CommitMillis, n.FlushMillis
 func Awaited(nodes []Node) []Node {
 	awaited := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
 		return n.OnlyFollows && !slices.ContainsFunc(nodes, func(leader Node) bool {
-			return leader.SlowestFollower == n.ID || leader.MeasuresFollowers() && (*leader.FollowerMillis)[n.ID] > 0
+			return leader.SlowestFollower == n.ID || leader.FollowerMillis[n.ID] > 0
 		})
 	})
 	if len(awaited) == 0 {

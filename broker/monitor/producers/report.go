@@ -33,7 +33,7 @@ type Producer struct {
 	BatchesPerSecond float64 `json:"batches_per_second"`
 	RecordsPerBatch  float64 `json:"records_per_batch"`
 	BytesPerBatch    float64 `json:"bytes_per_batch"`
-	// LargestBatch is in bytes. It is 0 if all nodes have version 0.4.0.
+	// LargestBatch is in bytes.
 	LargestBatch int `json:"largest_batch_bytes"`
 	// Codec is the one that most bytes had.
 	Codec         string `json:"codec"`
@@ -89,8 +89,7 @@ type Node struct {
 	// FlushMillis is the busy time of the WAL for each flush. SmallFlushMillis is the median of recent small ones, or 0.
 	FlushMillis      float64 `json:"flush_ms"`
 	SmallFlushMillis float64 `json:"small_flush_ms"`
-	// CommitMillis is the mean time from the start of a commit to its end, which exceeds FlushMillis where commits overlap. It is 0 for
-	// a version before 0.8.0.
+	// CommitMillis is the mean time from the start of a commit to its end, which exceeds FlushMillis where commits overlap.
 	CommitMillis float64 `json:"commit_ms,omitempty"`
 	// OnlyFollows means that no producer has written to this broker in the window.
 	OnlyFollows bool `json:"only_follows,omitempty"`
@@ -99,8 +98,8 @@ type Node struct {
 	FollowerShare   float64 `json:"follower_share"`
 	SlowestFollower int32   `json:"slowest_follower"`
 	// FollowerMillis has the mean time for which a record has waited for each follower after this broker's flush. It is nil without
-	// followers, and for a version before 0.8.0. It is a pointer so that Nodes stay comparable.
-	FollowerMillis *map[int32]float64 `json:"follower_ms,omitempty"`
+	// followers.
+	FollowerMillis map[int32]float64 `json:"follower_ms,omitempty"`
 }
 
 // ratio returns a/b, or 0 if b is 0.

@@ -99,7 +99,7 @@ func (s *sampler) countLacking(p *replica.Partition, flushed int64) (follower in
 }
 
 // followerMillis returns Node.FollowerMillis.
-func (s *sampler) followerMillis(length time.Duration) *map[int32]float64 {
+func (s *sampler) followerMillis(length time.Duration) map[int32]float64 {
 	if len(s.lacking) == 0 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (s *sampler) followerMillis(length time.Duration) *map[int32]float64 {
 	for id, lacking := range s.lacking {
 		waits[id] = ratio(lacking, s.samples) * ratio(length.Milliseconds(), max(records, 1))
 	}
-	return &waits
+	return waits
 }
 
 // node returns the result of the samples and of the counters since the start.

@@ -36,10 +36,10 @@ type Requests struct {
 	Checking, Stalled     time.Duration
 	ProduceVersion        int16
 	// Held is the time in which no request was in the broker, and the client had all records of the next one. Fresh counts the
-	// requests that did not linger. Both are 0 from a node of 0.4.0, and for timestamps that do not fit the broker's clock.
+	// requests that did not linger. Both are 0 for timestamps that do not fit the broker's clock.
 	Held  time.Duration
 	Fresh int64
-	// Yielding is the time for which the connections waited for their turns. It is 0 from a node before 0.7.0.
+	// Yielding is the time for which the connections waited for their turns.
 	Yielding time.Duration
 }
 
@@ -53,7 +53,7 @@ type Batches struct {
 	Written                    partitionSet
 	// Streams counts the pairs of a connection and a partition. A client fills one batch at a time for each.
 	Streams int
-	// Largest is the size of the largest batch, and LikeKafkaJS says that a batch had that library's header. A node of 0.4.0 sends neither.
+	// Largest is the size of the largest batch, and LikeKafkaJS says that a batch had that library's header.
 	Largest     int
 	LikeKafkaJS bool
 }

@@ -16,9 +16,9 @@ func (n *Node) ReviewAsides() {
 	}
 }
 
-// staysOut reports whether the leader of a stream must keep this replica out of the ISR, and can be asked to.
+// staysOut reports whether the leader of a stream must keep this replica out of the ISR.
 func (r *Receiver) staysOut(in *leaderStream) bool {
-	return r.wire >= wireAside && r.n.o.StaysOut != nil && r.n.o.StaysOut(in.key)
+	return r.n.o.StaysOut != nil && r.n.o.StaysOut(in.key)
 }
 
 // acknowledgeChanged queues an acknowledgement of each stream for which staysOut has changed.

@@ -25,14 +25,14 @@
 //	OpenStream
 //	Open{epoch, generation, log start, hw, image} -->  waits until its image is that far
 //	                                                   Follow: older streams are refused from now on
-//	            <------------------------------------- Shard, from wire version 3 on
+//	            <------------------------------------- Shard
 //	Offered  <------------------ Offer{last epoch, end, hw, broker epoch}
 //	Verdict: Cut, Restart ---------------------------> CutTo, flushed; offers again
 //	Verdict: Reseed ---------------------------------> Reseed, after the download of the seed; offers again
 //	Verdict: Agreed ---------------------------------> Agree
 //	runs, marks -------------------------------------> AppendRun, UpdateWatermarks
 //	            <------------------------------------- Pause, if a throttle requires it
-//	            <------------------------------------- Aside, from wire version 4 on, to stay out of the ISR
+//	            <------------------------------------- Aside, to stay out of the ISR
 //	Acknowledged  <----------- Ack{epoch, generation, received, stored}
 //
 // The leader opens a stream and gives it a number that is unique on its connection, so that frames that arrive after

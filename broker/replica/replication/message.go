@@ -34,12 +34,6 @@ const (
 	msgAside   messageKind = 11 // stream, 1 or 0: the follower asks to stay out of the ISR, or no longer does; before an ack
 )
 
-// wireShards is the wire version from which a follower sends msgShard.
-const wireShards = 3
-
-// wireAside is the wire version from which a follower sends msgAside.
-const wireAside = 4
-
 var fromLeader = [...]bool{msgOpen: true, msgVerdict: true, msgMark: true, msgClose: true, msgReady: false}
 
 // failCode is the reason for which a follower ends a stream.

@@ -15,20 +15,12 @@ import (
 func (s *Sender) addPart(o *followerStream, h *runHeader, spans []engine.Span) (done bool) {
 	size := h.length
 	h.length = 0
-	switch {
-	case s.wire < 2 && size > wholeBatchMax:
-		release(spans)
-		s.backOff(o, fmt.Errorf("the batch at offset %d has %d bytes, and the version of broker %d accepts at most %d: the partition is not replicated to it before its upgrade", h.start, size, s.peer, wholeBatchMax))
-		return false
-	case o.partAt > 0 && o.partOf != size:
+	if o.partAt > 0 && o.partOf != size {
 		release(spans)
 		s.backOff(o, errors.New("compaction has changed a batch between two parts"))
 		return false
 	}
 	n := min(partBytes, size-o.partAt)
-	if s.wire < 2 {
-		n = size
-	}
 	before := len(s.underCRC)
 	b, err := takeRange(s.underCRC, spans, o.partAt, n)
 	if err != nil {
@@ -38,9 +30,6 @@ func (s *Sender) addPart(o *followerStream, h *runHeader, spans []engine.Span) (
 	}
 	s.underCRC = b
 	h.length, h.epoch = n, epochPart
-	if s.wire < 2 {
-		h.epoch = epochChecked
-	}
 	s.runs = append(s.runs, *h)
 	s.n.sent(o.p, s.peer, n, s.now)
 	o.partAt, o.partOf = o.partAt+n, size

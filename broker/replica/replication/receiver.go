@@ -44,7 +44,6 @@ type Receiver struct {
 	ackNow   bool
 	received int // bytes since the last acknowledgements
 	inlets   map[*shard]*inlet
-	wire     uint16 // wire version of the connection
 	now      time.Time
 
 	frame Frame
@@ -62,20 +61,13 @@ type inlet struct {
 }
 
 func newReceiver(n *Node, leader int32, kind transport.Kind) *Receiver {
-	r := &Receiver{n: n, leader: leader, kind: kind, wire: transport.WireMax, streams: map[uint64]*leaderStream{}, inlets: map[*shard]*inlet{}}
+	r := &Receiver{n: n, leader: leader, kind: kind, streams: map[uint64]*leaderStream{}, inlets: map[*shard]*inlet{}}
 	r.frame.from = -1
 	return r
 }
 
 // SetNotify is SetNotify of a Sender.
 func (r *Receiver) SetNotify(f func()) { r.inbox.notify.Store(&f) }
-
-// SetWire sets the wire version of the connection, before its first frame.
-func (r *Receiver) SetWire(version uint16) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.wire = version
-}
 
 // Leader returns the id of the leader's broker.
 func (r *Receiver) Leader() int32 { return r.leader }
@@ -197,7 +189,7 @@ func (r *Receiver) begin(in *leaderStream) bool {
 		return true
 	}
 	in.inlet = r.inletOf(in.p)
-	if number := min(in.inlet.shard.number, maxShard); number != 0 && r.wire >= wireShards {
+	if number := min(in.inlet.shard.number, maxShard); number != 0 {
 		r.messages.push(message{kind: msgShard, stream: in.stream, shard: number})
 	}
 	in.state, in.streamOwner = following, r.n.acquireStreamOwner(in.p)
@@ -290,7 +282,7 @@ func (r *Receiver) onRun(now time.Time, h *runHeader, batches []byte) error {
 	r.now = now
 	defer r.wakeForWork()
 	if in.state != taking && in.state != stalled {
-		r.fail(in, failGap, errors.New("a run came before the verdict")) // a leader of version 0.3.0 can do that
+		r.fail(in, failGap, errors.New("a run came before the verdict"))
 		return nil
 	}
 	if h.start != in.end && !(disabledrules.NoContiguity && h.start > in.end) {

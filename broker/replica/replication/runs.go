@@ -36,15 +36,12 @@ const (
 // epochChecked is the epoch of a run whose batches are under the frame's checksum.
 const epochChecked int32 = -1
 
-// epochPart is the epoch of a run that is one part of a batch, under the frame's checksum. It exists from wire
-// version 2 on.
+// epochPart is the epoch of a run that is one part of a batch, under the frame's checksum.
 const epochPart int32 = -2
 
 const (
 	partsFrom = 4 << 20   // size of a batch that is sent in parts
 	partBytes = 512 << 10 // size of one part
-	// wholeBatchMax is the largest batch that fits into a frame. Peers with wire version 1 accept no larger ones.
-	wholeBatchMax = 16 << 20
 )
 
 // runHeader describes a run in the head of its frame.

@@ -56,7 +56,6 @@ type Sender struct {
 	windows   windows
 	pace      pace      // window of the catch-up connection
 	now       time.Time // time of the last call
-	wire      uint16    // wire version of the connection
 	partsFrom int       // size from which a batch is sent in parts
 	rearm     bool      // a back-off may end before the time that Next returned
 
@@ -71,7 +70,7 @@ type Sender struct {
 }
 
 func newSender(n *Node, peer int32, kind transport.Kind) *Sender {
-	s := &Sender{n: n, peer: peer, kind: kind, wire: transport.WireMax, partsFrom: partsFrom, mine: map[*followerStream]struct{}{}, streams: map[uint64]*followerStream{}}
+	s := &Sender{n: n, peer: peer, kind: kind, partsFrom: partsFrom, mine: map[*followerStream]struct{}{}, streams: map[uint64]*followerStream{}}
 	s.frame.from = -1
 	return s
 }
@@ -96,13 +95,6 @@ func (s *Sender) Wanted() bool {
 	s.takeNews()
 	s.inbox.asleep.Store(sleepDeep)
 	return len(s.mine) > 0 || !s.inbox.empty()
-}
-
-// SetWire sets the wire version of the connection that begins.
-func (s *Sender) SetWire(version uint16) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.wire = version
 }
 
 // Connected begins a connection. It opens every stream, also those in a back-off.

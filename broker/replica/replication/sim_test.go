@@ -12,7 +12,6 @@ import (
 
 	"millrace/engine"
 	"millrace/internal/testkit/testseed"
-	"millrace/raft/transport"
 )
 
 var simSeeds = flag.Int("sim.seeds", 12, "random runs of the streams")
@@ -43,7 +42,6 @@ type sim struct {
 	links  []*simLink
 	epochs map[Key]int32
 	leader map[Key]int32
-	wire   uint16 // version of new connections
 	calm   atomic.Bool
 	sync   atomic.Bool // what runs aside runs at once
 	flips  int
@@ -57,7 +55,7 @@ func newSim(t *testing.T, seed uint64, nodes, partitions int, o engine.Options, 
 	c := &testCluster{t: t, shards: shards}
 	s := &sim{
 		testCluster: c, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1e12),
-		epochs: map[Key]int32{}, leader: map[Key]int32{}, wire: transport.WireMax,
+		epochs: map[Key]int32{}, leader: map[Key]int32{},
 	}
 	s.sync.Store(s.rng.IntN(2) == 0)
 	var chaos atomic.Uint64
@@ -115,8 +113,6 @@ func (s *sim) step() {
 		case l.r == nil:
 			if l.s.Wanted() && !s.now.Before(l.reconnectAfter) {
 				l.r = l.to.n.Accept(l.from.id, l.s.Kind())
-				l.r.SetWire(s.wire)
-				l.s.SetWire(s.wire)
 				l.s.Connected(s.now)
 			}
 			continue
@@ -251,9 +247,6 @@ func TestFollowersBecomeTheirLeaders(t *testing.T) {
 			t.Parallel()
 			shards := [][]int{{1, 1, 1}, {1, 2, 3}, {4, 3, 2}}[seed%3]
 			s := newSim(t, seed, 3, 4, smallEngine(), engine.LogConfig{SegmentBytes: 256 << 10}, shards...)
-			if seed%4 == 0 {
-				s.wire = wireShards - 1
-			}
 			for k := range s.nodes[0].parts {
 				s.lead(k, s.rng.Int32N(3))
 			}

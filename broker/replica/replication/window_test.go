@@ -74,20 +74,16 @@ func TestAFullWindowOfOneShardDoesNotKeepTheWriterAsleep(t *testing.T) {
 	}
 }
 
-// TestOlderLeadersAreNotToldOfShards: an unknown message would end their connection.
-func TestOlderLeadersAreNotToldOfShards(t *testing.T) {
+func TestLeaderIsToldOfTheFollowersShards(t *testing.T) {
 	t.Parallel()
-	for wire, want := range map[uint16]int{wireShards - 1: 1, wireShards: 3} {
-		s := newSim(t, 18, 2, 3, smallEngine(), engine.LogConfig{}, 1, 3)
-		s.wire = wire
-		for k := range 3 {
-			s.lead(key(k), 0)
-			mustAppend(t, s.replicaOf(0, key(k)), 1, 100)
-		}
-		s.settle()
-		if got := len(s.link(0, 1, true).s.windows.list); got != want {
-			t.Errorf("with wire version %d the leader knows %d shards, not %d", wire, got, want)
-		}
+	s := newSim(t, 18, 2, 3, smallEngine(), engine.LogConfig{}, 1, 3)
+	for k := range 3 {
+		s.lead(key(k), 0)
+		mustAppend(t, s.replicaOf(0, key(k)), 1, 100)
+	}
+	s.settle()
+	if got := len(s.link(0, 1, true).s.windows.list); got != 3 {
+		t.Errorf("the leader knows %d shards, not 3", got)
 	}
 }
 
@@ -145,7 +141,7 @@ func TestAVerdictPrecedesTheFirstRunOfItsStream(t *testing.T) {
 	s.settle()
 }
 
-// A leader of version 0.3.0 can send a run before the verdict. If the follower ignored it, an idle partition would never catch up.
+// If the follower ignored a run that comes before the verdict, an idle partition would never catch up.
 func TestARunBeforeTheVerdictEndsTheStream(t *testing.T) {
 	t.Parallel()
 	s, l := offerDuringARead(t)

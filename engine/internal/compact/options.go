@@ -16,9 +16,6 @@ type Options struct {
 	// BatchBytes is the size of the largest batch that replicas of all versions take.
 	BatchBytes int
 
-	// Appended is not called. Reads and writes give way to producers at the gate of the segments.
-	Appended func() int64
-
 	Now     func() time.Time
 	Stopped func() bool // a job should end now
 	Warn    func(format string, args ...any)

@@ -18,9 +18,8 @@ type KeptFiles struct {
 	reads       keptReads
 }
 
-// NewKeptFiles returns the reader of a folder whose files have about fileBytes each. The function is not called, because
-// reads pass Options.Gate.
-func (s *Store) NewKeptFiles(dir string, fileBytes int64, _ func()) *KeptFiles {
+// NewKeptFiles returns the reader of a folder whose files have about fileBytes each.
+func (s *Store) NewKeptFiles(dir string, fileBytes int64) *KeptFiles {
 	return &KeptFiles{store: s, dir: dir, fileBytes: fileBytes, reads: newKeptReads()}
 }
 

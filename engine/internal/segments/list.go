@@ -224,17 +224,6 @@ func (l *List) Damaged() bool { return l.Quarantine != "" || len(l.Incomplete())
 // HasObsolete reports whether files wait for a checkpoint that no longer names them. The write lock must be held.
 func (l *List) HasObsolete() bool { return len(l.obsolete) > 0 }
 
-// ActiveSince notes that the first batch of the active segment was appended at t, if the segment is newer. The write lock must be held.
-//
-// Deprecated: Batch.Arrived gives a segment its age.
-func (l *List) ActiveSince(t int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if g := l.active(); g != nil {
-		g.created = min(g.created, t)
-	}
-}
-
 // MoveStart removes the segments wholly below the new log start or local start. The active one may be among them: on a full disk no
 // append would ever seal it. The write lock must be held.
 func (l *List) MoveStart(start, local int64) {

@@ -45,7 +45,7 @@ func newRig(t *testing.T, lists int, change func(*Options)) *rig {
 	r := &rig{t: t, store: NewStore(o), out: NewAppender(64<<10, 8<<10, new(Writes)), want: make([][][]byte, lists)}
 	t.Cleanup(r.store.Close)
 	r.pins.EndLSN.Store(math.MaxUint64)
-	r.kept = r.store.NewKeptFiles(filepath.Join(dir, format.KeptFolder), 8<<20, nil)
+	r.kept = r.store.NewKeptFiles(filepath.Join(dir, format.KeptFolder), 8<<20)
 	must.OK(t, os.Mkdir(r.kept.Dir(), 0o700))
 	for i := range lists {
 		name := fmt.Sprint("log-", i)

@@ -80,18 +80,16 @@ func TestLargeTopicsLeaveANodeWithAsManyReplicasAsTheOthers(t *testing.T) {
 }
 
 func TestCommandEvensOutTheCountsOfAnIdleCluster(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		mustPlay(t, func(w *world) {
-			w.cluster(3)
-			w.create("t", 120, records{}, []int32{0, 1, 2})
-			w.command()
-			w.expect(len(w.moves) == 80 && w.copied == 0, "%d moves for the leaders", len(w.moves))
-			w.expect(len(w.command().Moves) == 0, "a balanced cluster moves")
-			w.join("", 1000*gib).old = old
-			w.command()
-			w.expectEven(0, replicas, leaders)
-		})
-	}
+	mustPlay(t, func(w *world) {
+		w.cluster(3)
+		w.create("t", 120, records{}, []int32{0, 1, 2})
+		w.command()
+		w.expect(len(w.moves) == 80 && w.copied == 0, "%d moves for the leaders", len(w.moves))
+		w.expect(len(w.command().Moves) == 0, "a balanced cluster moves")
+		w.join("", 1000*gib)
+		w.command()
+		w.expectEven(0, replicas, leaders)
+	})
 }
 
 func TestBalanceSpreadsEveryTopic(t *testing.T) { mustPlay(t, spreadTopics) }

@@ -21,7 +21,6 @@ func (k Key) compare(o Key) int {
 
 // Report is what a node has in its data directories at one moment.
 type Report struct {
-	// Dirs is empty for a node whose version makes no reports. Only the numbers of its replicas are known then.
 	Dirs   []Dir
 	Topics []TopicReport
 }
@@ -58,7 +57,7 @@ type Replica struct {
 	Copied int64
 	// In and Out count the bytes that producers or a mirror have appended, and that consumers have read. They may begin again at 0.
 	In, Out int64
-	// Start and End are the offsets of its local records. They are 0 for a node of 0.4.0.
+	// Start and End are the offsets of its local records.
 	Start, End int64
 }
 

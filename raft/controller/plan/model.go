@@ -144,7 +144,6 @@ type part struct {
 	size, cost int64
 	rate       Rate
 	id, index  int32           // in model.parts, and in the topic
-	sized      bool            // a node in the ISR has reported its directories
 	heard      bool            // a node in the ISR has answered
 	moving     bool            // between nodes or between directories
 	touched    bool            // this round has a move or a cancellation for it
@@ -182,7 +181,7 @@ func (p *part) runningReason(f flight, level uint16) raft.MoveReason {
 func (p *part) growth() int64 { return min(int64(p.rate.In*3600), p.size) }
 
 func (p *part) flightBytes() int64 {
-	if !p.sized {
+	if !p.heard {
 		return flightBytesUnknown
 	}
 	return max(p.cost, flightBytesMin)
@@ -254,7 +253,7 @@ func newModel(in *Input, mem *Memory) *model {
 	m.addNodes(in, mem)
 	m.addPartitions(in)
 	for _, n := range m.nodes {
-		if n.reported && len(in.Reports[n.ID].Dirs) > 0 {
+		if n.reported {
 			m.addReport(n, in.Reports[n.ID])
 		}
 	}
@@ -278,7 +277,7 @@ func (m *model) addNodes(in *Input, mem *Memory) {
 			racks[b.Rack] = i
 		}
 		dirs := []Dir{{}}
-		if n.reported && len(in.Reports[b.ID].Dirs) > 0 {
+		if n.reported {
 			dirs = in.Reports[b.ID].Dirs
 		}
 		for _, reported := range dirs {
@@ -317,8 +316,7 @@ func (m *model) addPartitions(in *Input) {
 				p.slots[j].node = m.byID[id]
 			}
 			for _, id := range rp.ISR {
-				n := m.byID[id]
-				p.heard, p.sized = p.heard || n.reported, p.sized || n.dirs[0].Path != ""
+				p.heard = p.heard || m.byID[id].reported
 			}
 			m.parts, free = append(m.parts, p), free[len(target):]
 		}

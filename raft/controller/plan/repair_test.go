@@ -311,16 +311,13 @@ func pausedMove(w *world) {
 	w.expect(len(w.moves) == 1 && w.whole(), "%v", w.moves)
 }
 
-func TestDrainEmptiesANodeOfAnyVersion(t *testing.T) {
+func TestDrainEmptiesANodeAtAnyLevel(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		mustPlay(t, func(w *world) {
 			if old {
 				w = newWorld(raft.BalanceLevel - 1)
 			}
 			w.cluster(4)
-			for _, n := range w.nodes {
-				n.old = old
-			}
 			w.create("t", 120, records{size: 100 * mib}, ring(4, 3)...)
 			w.do(raft.DrainBroker{ID: 2, Drain: true})
 			w.round()

@@ -49,7 +49,7 @@ func TestGapAllowsForDroppedAndCompactedSegments(t *testing.T) {
 	p := part{origin: &Replica{Bytes: 1000, Start: 100, End: 200}}
 	for want, target := range map[int64]*Replica{
 		1000: nil,
-		700:  {Bytes: 300}, // of 0.4.0
+		700:  {Bytes: 300}, // without offsets
 		600:  {Bytes: 400, Start: 100, End: 140},
 		200:  {Bytes: 100, Start: 170, End: 180},
 		100:  {Bytes: 5000, Start: 100, End: 190},

@@ -105,7 +105,7 @@ func (r *round) advance(p *part, s slot, t *transfer) {
 	case measured:
 		t.still += passed
 	}
-	if t.away = 0; p.sized && (measured || !s.node.reported) {
+	if t.away = 0; p.heard && (measured || !s.node.reported) {
 		t.compare(now, passed, r.Policy.period())
 	}
 }

@@ -45,10 +45,10 @@ type machine struct {
 	wishes  map[Key]int
 	down    time.Duration // in all
 	upSince time.Duration
-	// silent: it makes no report. old: its version makes none. stalled: its replicas do not catch up.
-	silent, old, stalled bool
-	steppedBack          bool // its disks are reported so
-	shared               bool // its two disks are one file system
+	// silent: it makes no report. stalled: its replicas do not catch up.
+	silent, stalled bool
+	steppedBack     bool // its disks are reported so
+	shared          bool // its two disks are one file system
 }
 
 type drive struct {
@@ -248,9 +248,6 @@ func (w *world) input() Input {
 
 func (w *world) report(n *machine) *Report {
 	r := &Report{}
-	if n.old {
-		return r
-	}
 	for i, d := range n.disks {
 		free := d.total - w.used(n, i, false)
 		r.Dirs = append(r.Dirs, Dir{Path: path(i), Total: d.total, Free: free, Reserve: 256 * mib, Full: free < 256*mib, Emptying: d.emptying, Offline: d.offline, SteppedBack: n.steppedBack})

@@ -38,11 +38,11 @@ type (
 		DryRun bool `json:"dry_run,omitempty"`
 	}
 	// BalanceAnswer is the answer of /cluster/balance. Controller is the epoch of the controller that goes on until the load
-	// is even. It is nil after a dry run, and if an older version has started one batch of moves.
+	// is even. It is 0 after a dry run.
 	BalanceAnswer struct {
 		Moves      int            `json:"moves"`
 		Plan       *plan.Forecast `json:"plan,omitempty"`
-		Controller *uint64        `json:"controller_epoch,omitempty"`
+		Controller uint64         `json:"controller_epoch,omitempty"`
 	}
 	// EmptyRequest is the body of /cluster/empty-disk. Without a node it is for the one that answers.
 	EmptyRequest struct {
@@ -113,7 +113,7 @@ func postBalance(ctx context.Context, c Cluster, body io.Reader) (any, error) {
 	}
 	answer := BalanceAnswer{Moves: a.Forecast.Count, Plan: a.Forecast}
 	if a.State != nil {
-		answer.Controller = &a.State.Controller
+		answer.Controller = a.State.Controller
 	}
 	return answer, nil
 }

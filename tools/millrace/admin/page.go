@@ -6,14 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
-	"millrace/broker/cluster/membership"
 	"millrace/broker/monitor/overview"
 	"millrace/tools/millrace/internal/records"
 )
@@ -135,15 +133,6 @@ func firstLines(lines []string) []string {
 		return lines
 	}
 	return append(lines[:most:most], fmt.Sprintf("and %d more", len(lines)-most))
-}
-
-// pageCluster is GET /cluster with null in place of 404. The page of version 0.2.0 loaded it.
-func pageCluster(ctx context.Context, c Cluster, _ io.Reader) (any, error) {
-	status, err := c.Status(ctx)
-	if errors.Is(err, membership.ErrAlone) {
-		return json.RawMessage("null"), nil
-	}
-	return status, err
 }
 
 func withPolicy(next http.Handler) http.Handler {

@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"millrace/broker/cluster/membership"
 )
 
 // A browser gets the page, scripts get the list of routes as ever.
@@ -36,13 +34,5 @@ func TestRootIsForPeopleAndForScripts(t *testing.T) {
 	text, header := get("/", "text/html,application/xhtml+xml,*/*;q=0.8")
 	if !strings.HasPrefix(text, "<!doctype html>") || header.Get("Content-Security-Policy") != pagePolicy {
 		t.Errorf("a browser gets %q with %v", text, header)
-	}
-	if text, _ := get("/page/cluster", "*/*"); !strings.Contains(text, "starting") {
-		t.Errorf("while it starts the page is told %q", text)
-	}
-	s.state.Store(nil)
-	s.AttachCluster(&fakeCluster{err: membership.ErrAlone})
-	if text, _ := get("/page/cluster", "*/*"); text != "null\n" {
-		t.Errorf("of a broker that runs alone the page is told %q", text)
 	}
 }

@@ -125,7 +125,6 @@ func (s *Server) routeDetails(mux *http.ServeMux) {
 	s.routeCluster(mux)
 	s.routeTier(mux)
 	s.routeFullPage(mux)
-	mux.HandleFunc("GET /page/cluster", s.onCluster(pageCluster))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/mutex", mutexProfile)

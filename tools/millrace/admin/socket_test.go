@@ -62,7 +62,7 @@ func TestProtectedAddressServesHealthAndMetrics(t *testing.T) {
 	s.AttachCluster(&fakeCluster{})
 	for path, want := range map[string]int{
 		"/": 200, "/page/page.js": 200, "/metrics": 200, "/healthz": 200, "/readyz": 200,
-		"/metrics/partitions": 403, "/cluster": 403, "/debug/pprof/": 403, "/kafka": 403, "/page/cluster": 404,
+		"/metrics/partitions": 403, "/cluster": 403, "/debug/pprof/": 403, "/kafka": 403,
 		"/page/topics": 403, "/page/topic": 403, "/page/groups": 403, "/page/group": 403,
 	} {
 		if code, text := send(t, s, "GET", path, ""); code != want || code == 403 && !strings.Contains(text, SocketName) {

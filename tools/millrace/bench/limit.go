@@ -188,8 +188,6 @@ func (v verdict) replication(n producers.Node, spent string) *Limit {
 		what, check = fmt.Sprintf("the disk of the follower on node %d", f.Node), "check that disk, whose flushes take "+millis(f.Millis)
 	case found:
 		what, check = f.String(), "check the network and the CPU load there, which delay a record by "+millis(f.Millis)
-	case !n.MeasuresFollowers():
-		what, check = fmt.Sprintf("the replication from node %d to node %d", n.ID, n.SlowestFollower), "check the network between them, and the follower's disk"
 	}
 	return limit(CauseFollower, what, check+"; "+v.moreLoad(), "%s; on node %d, %s of that came after its own flush", spent, n.ID, percent(n.FollowerShare))
 }

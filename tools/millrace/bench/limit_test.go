@@ -34,7 +34,7 @@ func TestLimitFollowsFromTheEvidence(t *testing.T) {
 		one := v.Nodes[0]
 		v.Nodes = nil
 		for i, w := range followers {
-			one.ID, one.FollowerMillis = int32(i+1), &w
+			one.ID, one.FollowerMillis = int32(i+1), w
 			v.Nodes = append(v.Nodes, one)
 		}
 		v.Nodes[0].FollowerShare, v.Nodes[0].SlowestFollower = 0.9, 3

@@ -39,8 +39,7 @@ func TestTheOrderOfLogDirsDoesNotHideTheData(t *testing.T) {
 	if _, err := planOf(t, "--config", name); !cli.IsUsage(err) || !strings.Contains(err.Error(), "name only the directories of this broker") {
 		t.Errorf("two directories with data: %v", err)
 	}
-	p, err := planOf(t, "--data-dir", a, "--data-dir", b) // the last flag used to replace the others
-	if err != nil || len(p.config.DataDirs()) != 1 || p.config.DataDir() != b || len(p.warnings) != 1 {
+	if p, err := planOf(t, "--data-dir", a, "--data-dir", b); !cli.IsUsage(err) {
 		t.Errorf("two flags for directories with data: %+v, %v", p, err)
 	}
 }

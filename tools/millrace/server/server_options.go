@@ -207,7 +207,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 		return nil, err
 	}
 	p.warnings = slices.Concat(p.warnings, file.Overridden(values, o.sourceOf), o.overriddenVariables())
-	if err := o.homeFirst(p, values); err != nil {
+	if err := homeFirst(values); err != nil {
 		return nil, err
 	}
 	if o.secure {

@@ -46,6 +46,33 @@ func TestUpgradeFromThePreviousRelease(t *testing.T) {
 	u.verify()
 }
 
+// A node does not start beside a release before the previous one. The other nodes go on serving, and its old binary starts again. Then
+// the whole cluster is stopped and upgraded.
+func TestUpgradeFromAnOlderRelease(t *testing.T) {
+	older, current := os.Getenv("TEST_OLDER_RELEASE"), binary(t)
+	if older == "" {
+		t.Skip("TEST_OLDER_RELEASE names no binary of the release before the previous one; make upgrade-test builds one and runs this test")
+	}
+	u := startUpgradeRun(t, older)
+	for i, end := range []func(*server){(*server).stop, (*server).kill} {
+		u.through("a refused upgrade", func() {
+			n := u.nodes[i+1]
+			end(n)
+			out, err := Try(t.Context(), patience, nil, "", current, n.process.Command[1:]...)
+			if _, exited := errors.AsType[*exec.ExitError](err); !exited || !strings.Contains(out, "release by release, or with the whole cluster stopped") {
+				t.Fatalf("this release ended with %v:\n%s", err, out)
+			}
+			t.Logf("%v: %s", err, tail([]byte(out), 900))
+			u.written.progress()
+			n.start()
+		})
+	}
+	use(t, current)
+	u.restartAll("an upgrade of the stopped cluster", (*server).stop)
+	u.through("finalize", func() { t.Log(u.command("cluster", "finalize")) })
+	u.verify()
+}
+
 // previousRelease returns the path of that release's binary, or skips the test.
 func previousRelease(t *testing.T) string {
 	path := os.Getenv("TEST_PREVIOUS_RELEASE")
@@ -151,8 +178,13 @@ func (u *upgradeRun) roll(binary string) {
 // crashInto kills all nodes, and starts them with a binary.
 func (u *upgradeRun) crashInto(binary string) {
 	use(u.t, binary)
-	u.through("a crash of all nodes, and "+binary, func() {
-		for _, step := range []func(*server){(*server).kill, (*server).launch, (*server).await} {
+	u.restartAll("a crash of all nodes, and "+binary, (*server).kill)
+}
+
+// restartAll ends all nodes before it starts any.
+func (u *upgradeRun) restartAll(name string, end func(*server)) {
+	u.through(name, func() {
+		for _, step := range []func(*server){end, (*server).launch, (*server).await} {
 			for _, n := range u.nodes {
 				step(n)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/cluster/balance"
+	"millrace/broker/cluster/copyrate"
 	"millrace/broker/config"
 	"millrace/engine"
 	"millrace/internal/testkit/eventually"
@@ -159,7 +160,7 @@ func TestMovesRespectSpaceAndTheCeiling(t *testing.T) {
 	}
 	_, err = o.Pause(ctx, time.Hour)
 	must.OK(t, err)
-	eventually.True(t, "a hold", func() bool { return o.CopyRate() == balance.Held })
+	eventually.True(t, "a hold", func() bool { return o.CopyRate() == copyrate.Held })
 	r.set("millrace.balance.bytes.per.second", "0")
 	fill(t, plainClient(r), "t", 16) // replicas in sync are not held
 	if !r.partition("t").Reassigning() {

@@ -109,9 +109,6 @@ func (g *Group) Epoch() int32 {
 	return g.epoch.Epoch
 }
 
-// HasRecord reports whether the group has its epoch record, without which it does not exist.
-func (g *Group) HasRecord() bool { return g.epoch != nil }
-
 func (g *Group) targetEpoch() int32 {
 	if g.target == nil {
 		return 0

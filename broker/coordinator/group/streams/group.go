@@ -91,9 +91,6 @@ func (g *Group) ID() string { return g.id }
 // Len returns the number of members.
 func (g *Group) Len() int { return g.joined }
 
-// HasRecord reports whether the group has its epoch record, without which it does not exist.
-func (g *Group) HasRecord() bool { return g.epoch != nil }
-
 // Epoch returns the group's epoch.
 func (g *Group) Epoch() int32 {
 	if g.epoch == nil {

@@ -49,10 +49,10 @@ export const diskSection = (balance) => balance &&
 
 export function moveSection(balance) {
   if (!running(balance)) return null;
-  const sum = (field) => total(balance.progress?.map((p) => p[field]) ?? []); // an older controller reports no progress
+  const sum = (field) => total(balance.progress?.map((p) => p[field]) ?? []);
   const summary = [
     `${plural(running(balance), "move")} running`, sum("queued") && `${whole(sum("queued"))} waiting`,
-    `${bytes(sum("bytes_left") || balance.bytes_to_copy)} to copy`, sum("bytes_per_second") && byteRate(sum("bytes_per_second")),
+    `${bytes(sum("bytes_left"))} to copy`, sum("bytes_per_second") && byteRate(sum("bytes_per_second")),
   ];
   return section("moves", "Moves", h("span.quiet", summary.filter(Boolean).join(", ")), table(moveColumns, balance.moves, {}));
 }

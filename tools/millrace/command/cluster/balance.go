@@ -47,7 +47,7 @@ says what stays uneven and why. Ctrl-C ends the waiting, not the moves: --stop d
 func (c *clusterClient) stopBalance(cmd *cobra.Command) error {
 	var s balance.Stop
 	if err := c.post(cmd.Context(), "stop-balance", struct{}{}, &s); err != nil {
-		return olderNode(err)
+		return err
 	}
 	text := fmt.Sprintf("the balance is stopped, and %d move(s) were cancelled; what has moved stays where it is", s.Cancelled)
 	if s.Pending {
@@ -59,7 +59,7 @@ func (c *clusterClient) stopBalance(cmd *cobra.Command) error {
 	return c.done(cmd, outcome{Moves: s.Cancelled, Pending: s.Pending}, "%s", text)
 }
 
-// balance asks for a balance, and again after a change of the controller. An older version starts one batch at each request.
+// balance asks for a balance, and again after a change of the controller.
 func (c *clusterClient) balance(cmd *cobra.Command) error {
 	for total := 0; ; {
 		var started admin.BalanceAnswer
@@ -94,12 +94,9 @@ func (c *clusterClient) balance(cmd *cobra.Command) error {
 }
 
 // awaitBalance waits for the moves and the leaderships. complete reports that the controller of this epoch has ended its balance.
-func (c *clusterClient) awaitBalance(cmd *cobra.Command, epoch *uint64) (complete bool, err error) {
-	if epoch == nil {
-		return false, c.settled(cmd, true)
-	}
+func (c *clusterClient) awaitBalance(cmd *cobra.Command, epoch uint64) (complete bool, err error) {
 	err = c.waitForMoves(cmd, func(s *plan.State) (progress, error) {
-		if complete = s.Controller == *epoch; s.Stopped {
+		if complete = s.Controller == epoch; s.Stopped {
 			return progress{}, errors.New("the balance was stopped before the load was even")
 		}
 		text := fmt.Sprintf("%d partition(s) moving%s", len(s.Moves), whyWaiting(s, raft.MoveBalance, raft.MoveRacks, raft.MoveRelief))
@@ -121,7 +118,7 @@ const movesShown = 100
 func (c *clusterClient) predictBalance(cmd *cobra.Command) error {
 	var answer admin.BalanceAnswer
 	if err := c.post(cmd.Context(), "balance", admin.BalanceRequest{DryRun: true}, &answer); err != nil {
-		return olderNode(err)
+		return err
 	}
 	w, f := cmd.OutOrStdout(), answer.Plan
 	if c.asJSON {

@@ -32,7 +32,7 @@ The directory takes no replicas until --undo.`,
 			}
 			var answer admin.NodeRequest
 			if err := c.post(cmd.Context(), "empty-disk", request, &answer); err != nil {
-				return olderNode(err)
+				return err
 			}
 			at := plan.Place{Node: *answer.Node, Dir: request.Path}
 			switch {

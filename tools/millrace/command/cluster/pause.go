@@ -38,7 +38,7 @@ func (f *pauseFlags) send(cmd *cobra.Command, c *clusterClient, route string, no
 	}
 	var answer admin.PauseAnswer
 	err = c.post(cmd.Context(), route, r, &answer)
-	return answer.Until.UTC().Format(time.RFC3339), olderNode(err)
+	return answer.Until.UTC().Format(time.RFC3339), err
 }
 
 func newClusterPause(c *clusterClient) *cobra.Command {

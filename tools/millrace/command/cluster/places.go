@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -15,22 +14,13 @@ import (
 
 	"millrace/broker/cluster/balance"
 	"millrace/raft/controller/plan"
-	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/units"
 )
 
 func (c *clusterClient) moveState(ctx context.Context) (*plan.State, error) {
 	var s plan.State
-	return &s, olderNode(c.do(ctx, http.MethodGet, "/moves", nil, &s))
-}
-
-// olderNode explains the refusals of a node that does not know a route or a field yet.
-func olderNode(err error) error {
-	if r, ok := errors.AsType[*admin.Refusal](err); ok && (strings.HasPrefix(r.Text, "404 ") || strings.HasPrefix(r.Text, "405 ") || strings.Contains(r.Text, "unknown field")) {
-		return fmt.Errorf("the node runs an older version that cannot do this: %w", err)
-	}
-	return err
+	return &s, c.do(ctx, http.MethodGet, "/moves", nil, &s)
 }
 
 func newClusterDisks(c *clusterClient) *cobra.Command {
@@ -118,7 +108,7 @@ are empty for a node that does not respond.`,
 			}
 			var list []balance.Replica
 			if err := c.do(cmd.Context(), http.MethodGet, "/replicas?"+query.Encode(), nil, &list); err != nil {
-				return olderNode(err)
+				return err
 			}
 			t := cli.NewTable("TOPIC", "PARTITION", "NODE", "STATE", "DISK", "BYTES")
 			for _, r := range list {
@@ -184,12 +174,12 @@ func movesLine(s *plan.State) string {
 	return fmt.Sprintf("moves for %s, with %s left to copy; %s", strings.Join(counts, ", "), units.FormatSize(bytesLeft(s)), mode)
 }
 
-// bytesLeft returns what the running moves and those that wait their turn have to copy. An older controller counts only the former.
+// bytesLeft returns what the running moves and those that wait their turn have to copy.
 func bytesLeft(s *plan.State) (bytes int64) {
 	for _, p := range s.Progress {
 		bytes += p.BytesLeft
 	}
-	return max(bytes, s.Bytes)
+	return bytes
 }
 
 func movesTable(moves []plan.Move) *cli.Table {

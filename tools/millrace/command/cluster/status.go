@@ -38,7 +38,7 @@ HEARD     the age of the last heartbeat that the responding node (marked with *)
 METADATA  the node's position in the metadata log.
 DATA, USED
           the size of the node's replicas, and the used part of its fullest disk. millrace cluster disks has each disk.
-RELEASE   the version of the node's program; "older" for 0.7.0 and before, which do not tell it.`,
+RELEASE   the version of the node's program.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s membership.ClusterStatus
 			err := c.do(cmd.Context(), http.MethodGet, "?standalone=true", nil, &s)
@@ -147,11 +147,8 @@ func diskCells(s *membership.ClusterStatus, node int32) []any {
 
 // releaseCell returns the column RELEASE.
 func releaseCell(n *membership.NodeStatus) any {
-	switch {
-	case n.Release != "":
+	if n.Release != "" {
 		return n.Release
-	case n.Authorizer != nil: // it has responded
-		return "older"
 	}
 	return nil
 }

@@ -137,9 +137,6 @@ func writeComparisons(w io.Writer, v *membership.Verification) {
 	for _, n := range v.Nodes {
 		c := n.Compared
 		if c == nil {
-			if n.Done && n.Error == "" {
-				cli.Linef(w, "node %d has compared no replicas: it runs an older version, or the node that took the command does", n.Node)
-			}
 			continue
 		}
 		compared, differ = compared+c.Replicas, differ || len(c.Differences) > 0

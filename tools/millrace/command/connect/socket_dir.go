@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"millrace/tools/millrace/cli"
 )
@@ -32,13 +31,12 @@ func (*JoinedPaths) Type() string { return "string" }
 func (*JoinedPaths) Repeatable() {}
 
 // findSocketDir returns the directory of a list with commas in which a broker runs. Only the home directory has the socket.
-// The last path is tried first, because up to release 0.2.0 the last --data-dir replaced the others.
 func findSocketDir(ctx context.Context, list string) (string, error) {
 	paths := cli.SplitPaths(list)
 	if len(paths) < 2 || cli.Exists(list) { // a comma may be part of a name
 		return list, dial(ctx, list)
 	}
-	for _, dir := range slices.Backward(paths) {
+	for _, dir := range paths {
 		if err := dial(ctx, dir); err == nil || IsHome(dir) && !errors.Is(err, errNoBrokerHere) {
 			return dir, err
 		}

@@ -138,12 +138,7 @@ func (d *logDirs) survey(notes io.Writer) ([]string, error) {
 		return nil, err
 	}
 	if _, err := dirs.FindHome(paths); errors.Is(err, dirs.ErrSeveralHomes) {
-		if len(d.given.Paths) < 2 || !server.IsOnlyDir(d.given.Last()) {
-			return nil, &CannotRun{err}
-		}
-		// Up to release 0.2.0 the last --data-dir replaced the others.
-		fmt.Fprintf(notes, "note: only the last --data-dir is used: %v\n", err)
-		paths = []string{d.given.Last()}
+		return nil, &CannotRun{err}
 	}
 	i := slices.IndexFunc(paths, connect.IsHome)
 	if i < 0 {
