@@ -31,10 +31,6 @@ func readProperties(r io.Reader, name string) ([]property, error) {
 	if len(b) > maxFileBytes {
 		return nil, fmt.Errorf("%s: a configuration file is at most %d bytes", name, maxFileBytes)
 	}
-	text, err := textfile.Decode(b)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
 	var (
 		out    []property
 		number int
@@ -51,7 +47,7 @@ func readProperties(r io.Reader, name string) ([]property, error) {
 		out = append(out, p)
 		return nil
 	}
-	for line := range strings.SplitSeq(text, "\n") {
+	for line := range strings.SplitSeq(textfile.Decode(b), "\n") {
 		number++
 		line = strings.TrimLeftFunc(line, isBlank)
 		if !more {
@@ -60,6 +56,9 @@ func readProperties(r io.Reader, name string) ([]property, error) {
 			}
 			start = number
 			joined.Reset()
+		}
+		if err := textfile.Check(line); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", name, number, err)
 		}
 		line, more = continues(line)
 		joined.WriteString(line)

@@ -29,10 +29,8 @@ func TestPropertiesAreReadAsJavaReadsThem(t *testing.T) {
 		{"a=b\\\n\n", "a", "b"},
 		{"# no\ra=b\r", "a", "b"},
 		{"# no\r\n\r\na=b\\\r\n\tc\r\n", "a", "bc"},
-		// Java reads Latin 1; editors on Windows write its code page, and editors elsewhere UTF-8.
-		{"# T\xfcr\na=M\xfcnchen", "a", "München"},
+		// A comment may be in any code page.
 		{"a=M\xc3\xbcnchen \n# T\xfcr", "a", "München"},
-		{"a=5\x80", "a", "5€"},
 		{"\xff\xfea\x00=\x00b\x00\r\x00\n\x00", "a", "b"},
 		{"\xfe\xff\x00a\x00=\x00\xfc", "a", "ü"},
 		// Copied from a page: no-break spaces, and what cannot be seen at all.
@@ -47,6 +45,24 @@ func TestPropertiesAreReadAsJavaReadsThem(t *testing.T) {
 	for _, text := range []string{"a=\\u12", "=b", "a\x00=\x00b\x00"} {
 		if got, err := readProperties(strings.NewReader(text), "f"); err == nil {
 			t.Errorf("%q: %+v", text, got)
+		}
+	}
+}
+
+func TestValuesInACodePageAreRefusedWithTheirLine(t *testing.T) {
+	for _, text := range []string{"# T\xfcr\na=M\xfcnchen", "a=5\\\n\x80", "#\x00\n\x00a\x00=\x00b\x00"} {
+		if _, err := readProperties(strings.NewReader(text), "f"); err == nil || err.Error() != "f:2: the text is not UTF-8: save the file as UTF-8" {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestSecretsInADirectoryAreText(t *testing.T) {
+	const text = "config.providers.d.class=DirectoryConfigProvider\na=${d:/secrets:a}"
+	for saved, want := range map[string]string{"\ufeffü\r\n": "ü", "\xff\xfe\xfc\x00": "ü", "\xfc": ""} {
+		s := Sources{Env: func(string) (string, bool) { return "", false }, Read: func(string) ([]byte, error) { return []byte(saved), nil }}
+		if got, err := s.ReadProperties(strings.NewReader(text), "f"); got["a"] != want || (err == nil) != (want != "") {
+			t.Errorf("%q: %q, %v", saved, got, err)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"millrace/internal/textfile"
 )
 
 // Sources has the functions that read the values of variables in a file, such as ${env:NAME} or ${file:/etc/secrets:key}.
@@ -57,8 +59,12 @@ var providers = map[string]provider{
 		if key == "" || key != filepath.Base(key) {
 			return "", errors.New("write ${NAME:DIRECTORY:FILE}")
 		}
-		text, err := s.Read(filepath.Join(path, key))
-		return string(text), err
+		content, err := s.Read(filepath.Join(path, key))
+		if err != nil {
+			return "", err
+		}
+		text := textfile.Decode(content)
+		return text, textfile.Check(text)
 	},
 }
 

@@ -2,73 +2,31 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
+	"io"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Decode converts the bytes of a file to UTF-8 with line feeds. The file may be in UTF-8, in UTF-16 with a byte order
-// mark, or in the Windows code page 1252, which is nearly the Latin 1 of Java's properties. It may have the line ends of
-// any system.
-func Decode(b []byte) (string, error) {
-	var text string
-	switch {
-	case bytes.HasPrefix(b, []byte("\xff\xfe")):
-		text = decodeUTF16(b[2:], binary.LittleEndian)
-	case bytes.HasPrefix(b, []byte("\xfe\xff")):
-		text = decodeUTF16(b[2:], binary.BigEndian)
-	case bytes.IndexByte(b, 0) >= 0:
-		return "", errors.New("no text, or UTF-16 without a byte order mark: save it as UTF-8")
-	default:
-		text = string(bytes.TrimPrefix(b, []byte("\xef\xbb\xbf")))
-	}
-	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
-	if utf8.ValidString(text) {
-		return text, nil
-	}
-	lines := strings.Split(text, "\n")
-	for i, l := range lines { // line by line, because editors add lines in another encoding
-		if !utf8.ValidString(l) {
-			lines[i] = decodeWindows(l)
-		}
-	}
-	return strings.Join(lines, "\n"), nil
+// NewReader returns the text of r in UTF-8, without a byte order mark. Its first read waits for three bytes, or for the end.
+func NewReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// DecodeLoosely is Decode for formats that pass over what they do not understand. It takes NUL bytes for padding, so that it
-// also reads Latin 1 in UTF-16 without a byte order mark.
-func DecodeLoosely(b []byte) string {
-	text, err := Decode(b)
-	if err != nil {
-		text, _ = Decode(bytes.ReplaceAll(b, []byte{0}, nil)) // only NUL bytes make it fail
-	}
-	return text
+// Decode is like NewReader for a whole file. It also replaces the line ends of any system by line feeds.
+func Decode(b []byte) string {
+	text, _ := io.ReadAll(NewReader(bytes.NewReader(b))) // neither the reader nor the decoders can fail
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))
 }
 
-func decodeUTF16(b []byte, order binary.ByteOrder) string {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i:])
+// Check returns an error if a value is not UTF-8, or has the NUL bytes of UTF-16 without a byte order mark. The error does not
+// quote the value, which may be a secret.
+func Check(value string) error {
+	if !utf8.ValidString(value) || strings.ContainsRune(value, 0) {
+		return errors.New("the text is not UTF-8: save the file as UTF-8")
 	}
-	return string(utf16.Decode(units))
-}
-
-// windows has the characters of code page 1252 from 0x80 to 0x9f, where Latin 1 has control characters. Five are
-// undefined.
-const windows = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ"
-
-// decodeWindows decodes code page 1252.
-func decodeWindows(s string) string {
-	high := []rune(windows)
-	var b strings.Builder
-	for i := range len(s) {
-		if c := s[i]; c >= 0x80 && c < 0xa0 {
-			b.WriteRune(high[c-0x80])
-		} else {
-			b.WriteRune(rune(c))
-		}
-	}
-	return b.String()
+	return nil
 }

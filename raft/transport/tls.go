@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"millrace/internal/textfile"
 )
 
 // TLSFiles names the PEM files of a node for mutual TLS on the cluster port. The CA should sign only nodes of this
@@ -61,11 +64,13 @@ func (t *TLS) load() error {
 	if t.cert != nil && stamps == t.mtime {
 		return nil
 	}
-	cert, err := tls.LoadX509KeyPair(t.files.CertFile, t.files.KeyFile)
-	if err != nil {
+	certText, certErr := readPEM(t.files.CertFile)
+	keyText, keyErr := readPEM(t.files.KeyFile)
+	cert, err := tls.X509KeyPair(certText, keyText)
+	if err := cmp.Or(certErr, keyErr, err); err != nil {
 		return fmt.Errorf("%w: certificate %s with key %s: %w", ErrTLSFiles, t.files.CertFile, t.files.KeyFile, err)
 	}
-	pem, err := os.ReadFile(t.files.CAFile)
+	pem, err := readPEM(t.files.CAFile)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrTLSFiles, err)
 	}
@@ -87,6 +92,12 @@ func (t *TLS) load() error {
 	}
 	t.cert, t.roots, t.mtime, t.expiry, t.serverOnly = &cert, roots, stamps, expiryOf(verified), serverOnly
 	return nil
+}
+
+// readPEM returns the text of a file. Package pem would pass over the block behind a byte order mark.
+func readPEM(name string) ([]byte, error) {
+	content, err := os.ReadFile(name)
+	return []byte(textfile.Decode(content)), err
 }
 
 // current loads changed files again. If they are incomplete or invalid, it returns the previous ones.

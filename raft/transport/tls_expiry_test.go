@@ -63,6 +63,16 @@ func TestCertificateWithAnIntermediateCA(t *testing.T) {
 	_ = conn.Close()
 }
 
+func TestFilesMayBeginWithAByteOrderMark(t *testing.T) {
+	files := chainFiles(t, 3, 2, 1)
+	for _, name := range []string{files.CertFile, files.KeyFile, files.CAFile} {
+		must.OK(t, os.WriteFile(name, append([]byte("\ufeff"), must.Get(os.ReadFile(name))...), 0o600))
+	}
+	if c, err := LoadTLS(files); err != nil || len(c.cert.Certificate) != 2 {
+		t.Errorf("the leaf and its intermediate CA were not loaded: %v", err)
+	}
+}
+
 func TestExpiredFilesAreCalledExpired(t *testing.T) {
 	for name, f := range map[string]TLSFiles{
 		"CN=root": chainFiles(t, -1, 1, 1), "CN=intermediate": chainFiles(t, 1, -1, 1), "CN=leaf": chainFiles(t, 1, 1, -1),

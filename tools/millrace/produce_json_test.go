@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/internal/partitioner"
 )
 
@@ -17,7 +16,7 @@ func TestConsumedJSONIsWrittenBack(t *testing.T) {
 {"headers":[],"key":"//6A","key_encoding":"base64","offset":2,"partition":1,"timestamp":-1,"topic":"a","value":"\u0000\r\n` + strings.Repeat("x", 1<<20) + `"}
 `
 	// The file is saved with a byte order mark, CR LF and blank lines.
-	if _, said, err := s.try(cli.MarkUTF8+strings.ReplaceAll(lines, "\n", "\r\n\r\n"), "produce", "a", "-f", "json"); err != nil {
+	if _, said, err := s.try("\ufeff"+strings.ReplaceAll(lines, "\n", "\r\n\r\n"), "produce", "a", "-f", "json"); err != nil {
 		t.Fatal(err, said)
 	}
 	if got := s.run("consume", "a", "--until", "end", "--json"); got != lines {

@@ -21,6 +21,7 @@ import (
 	"millrace/broker/security/auth"
 	"millrace/broker/security/certs"
 	"millrace/internal/dial"
+	"millrace/internal/textfile"
 )
 
 // Kafka's settings of OAUTHBEARER. Older clients have the last three in sasl.jaas.config, without the part before the last words.
@@ -115,8 +116,12 @@ func (s *tokenSource) credentials(ctx context.Context) (oauth.Auth, error) {
 
 func (s *tokenSource) token(ctx context.Context) (oauth.Auth, error) {
 	if s.endpoint.Scheme == "file" {
-		text, err := os.ReadFile(s.endpoint.Path)
-		return oauth.Auth{Token: strings.TrimSpace(string(text))}, err
+		content, err := os.ReadFile(s.endpoint.Path)
+		token := strings.TrimSpace(textfile.Decode(content))
+		if err := textfile.Check(token); err != nil {
+			return oauth.Auth{}, fmt.Errorf("%s: %w", s.endpoint.Path, err)
+		}
+		return oauth.Auth{Token: token}, err
 	}
 	s.mu.Lock()
 	last, until := s.last, s.reuseUntil

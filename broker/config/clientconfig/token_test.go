@@ -32,7 +32,7 @@ func TestRefusalsOfAnIssuerShowNoSecret(t *testing.T) {
 
 func TestTokensComeFromAFileOrAnIssuer(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte("from-a-file\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\ufefffrom-a-file\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	issuer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -12,12 +12,17 @@ import (
 // LoginFile is a parsed JAAS file: the login modules of each section, such as KafkaServer.
 type LoginFile map[string][]LoginModule
 
-// ParseLoginFile parses a JAAS file in any encoding of package textfile. Its errors name a line and contain no part of the text.
+// ParseLoginFile parses the content of a JAAS file. Its errors name a line and contain no part of the text.
 func ParseLoginFile(text string) (LoginFile, error) {
-	p := &jaasParser{text: textfile.DecodeLoosely([]byte(text))}
+	p := &jaasParser{text: textfile.Decode([]byte(text))}
 	var file LoginFile
 	var err error
 	p.words, err = jaasWords(p.text, "=;{}", p.place)
+	for _, w := range p.words {
+		if err := textfile.Check(w.text); err != nil {
+			return nil, fmt.Errorf("%s: %w", p.place(w.at), err)
+		}
+	}
 	warning := lookalike(p.text, p.words)
 	if err == nil {
 		file, err = p.sections(warning)

@@ -57,10 +57,15 @@ func TestJAASFilesOfAnyEditorGiveTheSamePassword(t *testing.T) {
 	for _, c := range []byte(latin) {
 		wide = append(wide, c, 0)
 	}
-	for _, saved := range []string{"\ufeff" + text, strings.ReplaceAll(text, "\n", "\r"), latin, "\xff\xfe" + string(wide), string(wide)} {
+	for _, saved := range []string{"\ufeff" + text, strings.ReplaceAll(text, "\n", "\r"), "// \xfc\n" + text, "\xff\xfe" + string(wide)} {
 		file, err := ParseLoginFile(saved)
 		if m, _ := file.Module(Plain, "KafkaServer"); err != nil || m.Users()["a"] != "grün" {
 			t.Errorf("%q: %q, %v", saved, m.Users(), err)
+		}
+	}
+	for _, saved := range []string{latin, string(wide)} {
+		if _, err := ParseLoginFile(saved); err == nil || !strings.Contains(err.Error(), "in line 3: the text is not UTF-8") {
+			t.Errorf("%q: %v", saved, err)
 		}
 	}
 }

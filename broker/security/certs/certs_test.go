@@ -121,7 +121,11 @@ func TestStoresOfEveryForm(t *testing.T) {
 	if err := os.WriteFile(windows, []byte("\ufeff"+strings.ReplaceAll(inline, "\n", "\r\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	keys = append(keys, []string{"keystore.location", windows})
+	wide := filepath.Join(t.TempDir(), "utf16.pem")
+	if err := os.WriteFile(wide, []byte("\xff\xfe"+strings.Join(strings.Split(inline, ""), "\x00")+"\x00"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	keys = append(keys, []string{"keystore.location", windows}, []string{"keystore.location", wide})
 	for i, k := range keys {
 		for j, tr := range trust {
 			s := open(t, append(append([]string{"client.auth", "required"}, k...), tr...)...)

@@ -1,7 +1,6 @@
 package certs
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+
+	"millrace/internal/textfile"
 )
 
 // form is the format of a key store or trust store.
@@ -42,14 +43,12 @@ func formOf(text []byte) (form, error) {
 		return 0, errors.New("JCEKS stores cannot be read: keytool -importkeystore -deststoretype PKCS12 makes another one of it")
 	case isPKCS12(text):
 		return formPKCS12, nil
-	case bytes.Contains(text, []byte("-----BEGIN")):
+	case strings.Contains(textfile.Decode(text), "-----BEGIN"):
 		return formPEM, nil
-	case bytes.Contains(text, []byte("-\x00B\x00E\x00G\x00I\x00N")):
-		return 0, errors.New("it is PEM text in UTF-16: save it as ASCII or UTF-8")
 	case text[0] == derList:
 		return formDER, nil
 	default:
-		return 0, errors.New("it is neither JKS nor PKCS12 nor PEM")
+		return 0, errors.New("it is neither JKS nor PKCS12 nor PEM in UTF-8")
 	}
 }
 
@@ -68,7 +67,7 @@ func readKeys(text []byte, s *Source) ([]tls.Certificate, error) {
 	case formDER:
 		err = errors.New("it is a DER file, which cannot hold both a key and its certificate: convert them with openssl pkey -inform der and openssl x509 -inform der, and put both into one file")
 	default:
-		all, err = keysOfPEM(string(text), s)
+		all, err = keysOfPEM(textfile.Decode(text), s)
 	}
 	if err != nil {
 		return nil, err

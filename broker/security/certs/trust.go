@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"millrace/internal/textfile"
 )
 
 // trust is the content of a trust store.
@@ -46,7 +48,7 @@ func readTrust(text []byte, s *Source) (t trust, err error) {
 	case formDER:
 		blocks, err = trustOfDER(text)
 	default:
-		_, blocks, err = blocksOf(string(text), "CERTIFICATE")
+		_, blocks, err = blocksOf(textfile.Decode(text), "CERTIFICATE")
 	}
 	if err != nil {
 		return t, err

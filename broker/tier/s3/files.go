@@ -71,10 +71,8 @@ func readShared(path string, mustExist bool) (text, problem string) {
 		return "", ""
 	case err != nil:
 		return "", err.Error()
-	case strings.ContainsRune(text, 0):
-		return "", path + " is in UTF-16: save it as UTF-8 without a byte order mark"
-	case strings.HasPrefix(text, "\ufeff"):
-		return "", path + " begins with a byte order mark: save it as UTF-8 without one"
+	case strings.ContainsAny(text, "\x00\ufeff"): // the SDK opens the file itself, so package textfile cannot decode it first
+		return "", path + " is in UTF-16 or has a byte order mark: save it as UTF-8 without one"
 	case strings.Contains(text, "\r") && !strings.Contains(strings.TrimSpace(text), "\n"):
 		return "", path + " ends its lines with CR alone: save it with LF or CR LF"
 	}

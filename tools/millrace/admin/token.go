@@ -41,14 +41,13 @@ func ReadTokens(path string) ([]string, error) {
 	if len(data) > tokenFileBytesMax {
 		return nil, fmt.Errorf("%s is larger than %d bytes", path, tokenFileBytesMax)
 	}
-	text, err := textfile.Decode(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
 	var tokens []string
-	for _, line := range strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+	for i, line := range strings.Split(textfile.Decode(data), "\n") {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
+		}
+		if err := textfile.Check(line); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", path, i+1, err)
 		}
 		if len(line) < tokenBytesMin || !tokenForm.MatchString(line) {
 			return nil, fmt.Errorf("%s: each line must be a token of at least %d letters, digits or -._~+/, without quotes or a comment; openssl rand -hex 32 makes one", path, tokenBytesMin)

@@ -17,6 +17,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"millrace/internal/textfile"
 )
 
 // Names of the files of both CAs.
@@ -168,7 +170,7 @@ func parsePair(certText, keyText []byte) (*x509.Certificate, crypto.Signer, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	block, _ := pem.Decode(keyText)
+	block, _ := pem.Decode([]byte(textfile.Decode(keyText)))
 	if block == nil {
 		return nil, nil, errors.New("the key is no PEM")
 	}
@@ -185,7 +187,7 @@ func parsePair(certText, keyText []byte) (*x509.Certificate, crypto.Signer, erro
 
 // parseCertificate returns the first certificate in a PEM text, which may have a key before it.
 func parseCertificate(text []byte) (*x509.Certificate, error) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode([]byte(textfile.Decode(text))); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			return x509.ParseCertificate(block.Bytes)
 		}

@@ -10,15 +10,17 @@ import (
 )
 
 func TestPasswordFilesAsEditorsSaveThem(t *testing.T) {
-	if got, err := ReadPassword(strings.NewReader("\ufeffpässwörd\r\n"), "-"); err != nil || got != "pässwörd" {
-		t.Errorf("with a byte order mark: %q, %v", got, err)
+	for _, text := range []string{"\ufeffpä\r\n", "\xff\xfep\x00\xe4\x00\r\x00\n\x00", "\xfe\xff\x00p\x00\xe4"} {
+		if got, err := ReadPassword(strings.NewReader(text), "-"); err != nil || got != "pä" {
+			t.Errorf("%q: %q, %v", text, got, err)
+		}
 	}
-	for text, want := range map[string]string{"\ufeff\n": "is empty", "\xff\xfep\x00w\x00": "UTF-16", "\xfe\xff\x00p\x00w": "UTF-16"} {
+	for text, want := range map[string]string{"\ufeff\n": "is empty", "p\xe4ss": "save the file as UTF-8", "p\x00w\x00": "save the file as UTF-8"} {
 		if _, err := ReadPassword(strings.NewReader(text), "-"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	for password, want := range map[string]string{"p\xe4ss": "not UTF-8", "secret ": "white space", "two wörds": ""} {
+	for password, want := range map[string]string{"secret ": "white space", "two wörds": ""} {
 		if got := userfile.OddPassword(password); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%q: %q", password, got)
 		}

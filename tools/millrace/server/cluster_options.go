@@ -292,7 +292,8 @@ func checkReachable(advertised string, p *plan, peers []raft.Peer) error {
 	return nil
 }
 
-// readSecret returns the secret of the cluster: the contents of a file without surrounding white space.
+// readSecret returns the secret of the cluster: the contents of a file without surrounding white space. It is not decoded
+// as text, because it may be random bytes, and every release must derive the same key from it.
 func readSecret(name string) ([]byte, error) {
 	fail := func(format string, args ...any) ([]byte, error) {
 		return nil, cli.Usagef("cluster secret: "+format, args...)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/internal/textfile"
 	"millrace/tools/millrace/authority"
 	"millrace/tools/monitoring"
 )
@@ -94,7 +95,7 @@ func keepToken(file string) (string, error) {
 		text = []byte(rand.Text())
 		err = os.WriteFile(file, text, 0o600)
 	}
-	return strings.TrimSpace(string(text)), err
+	return strings.TrimSpace(textfile.Decode(text)), err
 }
 
 // variables returns the environment file of a node. MILLRACE_BOOTSTRAP can stay in it: the unit sets MILLRACE_GUARD_DIR, so a node

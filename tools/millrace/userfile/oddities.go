@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 )
 
 var (
@@ -29,8 +28,6 @@ func isTitleRow(name, password string, hasTab bool) bool {
 // it returns "". Any text is a valid password, so the result is for a notice.
 func OddPassword(password string) string {
 	switch {
-	case !utf8.ValidString(password):
-		return "is not UTF-8, so Java clients cannot send it: save the file as UTF-8"
 	case strings.TrimSpace(password) != password:
 		return "begins or ends with white space, which is part of it"
 	case quoted.MatchString(password):

@@ -10,9 +10,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"millrace/broker/security/auth"
+	"millrace/internal/textfile"
 )
 
 const (
@@ -30,15 +30,12 @@ type User struct {
 // Read returns the users of a file, by name. notes name the lines that were read as they stand, but may be meant otherwise.
 func Read(in io.Reader) (users []User, notes []string, err error) {
 	r := reader{users: map[string]*User{}}
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(nil, lineBytesMax)
 	lines.Split(scanLines)
 	for lines.Scan() {
 		r.number++
-		line := strings.TrimPrefix(lines.Text(), "\ufeff")
-		if r.number == 1 && (strings.HasPrefix(line, "\xff\xfe") || strings.HasPrefix(line, "\xfe\xff")) {
-			return nil, nil, errors.New("it is text in UTF-16: save it as UTF-8")
-		}
+		line := strings.TrimPrefix(lines.Text(), "\ufeff") // several files may have been joined
 		if err := r.add(line); err != nil {
 			return nil, nil, fmt.Errorf("line %d: %w", r.number, err)
 		}
@@ -116,12 +113,15 @@ func isLogLine(line string) bool {
 }
 
 func (r *reader) addPassword(line string) error {
+	if err := textfile.Check(line); err != nil {
+		return err
+	}
 	name, password, hasTab := strings.Cut(line, "\t")
 	if !hasTab {
 		name, password, _ = strings.Cut(line, "=")
 	}
 	switch {
-	case name == "" || password == "" || strings.ContainsRune(line, 0):
+	case name == "" || password == "":
 		return errors.New("write NAME=PASSWORD, or pass the output of kafka-dump-log.sh --cluster-metadata-decoder")
 	case strings.TrimSpace(name) != name || strings.TrimSpace(password) != password:
 		return errors.New("the name or the password begins or ends with white space: remove it, or use millrace user add --password-file")
@@ -129,8 +129,6 @@ func (r *reader) addPassword(line string) error {
 		return fmt.Errorf("a password has at most %d bytes", passwordBytesMax)
 	case r.users[name] != nil:
 		return errors.New("an earlier line has the same name")
-	case !utf8.ValidString(name):
-		return errors.New("the name is not UTF-8: save the file as UTF-8")
 	case shellPrefix.MatchString(name):
 		return errors.New(`the line begins with a word of the shell, such as "export": write NAME=PASSWORD`)
 	case len(r.users) == 0 && isTitleRow(name, password, hasTab):
@@ -164,6 +162,9 @@ func (r *reader) addRecord(line string) error {
 			r.note("the line", "is skipped, because a dump has no lines of NAME=PASSWORD")
 		}
 		return nil
+	}
+	if err := textfile.Check(payload); err != nil {
+		return err
 	}
 	var rec record
 	d := &rec.Data

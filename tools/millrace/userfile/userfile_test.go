@@ -15,6 +15,7 @@ const removeBob = `| offset: 9 payload: {"type":"REMOVE_USER_SCRAM_CREDENTIAL_RE
 
 func TestBothFormsAreRead(t *testing.T) {
 	for text, want := range map[string]string{
+		"\xff\xfea\x00=\x00\xfc\x00":                  "[{a ü []}]",
 		"alice=pw4\rbob=pw5\r\ruser=password\r":       "[{alice pw4 []} {bob pw5 []} {user password []}]",
 		"\ufeff# users\r\n\r\nbob=a=b c\r\nCN=x\tp\n": "[{CN=x p []} {bob a=b c []}]",
 		"[2026-01-01] WARN a=b\nDumping 0.log\nLog starting offset: 0\n" + set("alice", 2, 4096) + set("bob", 1, 4096) + set("alice", 2, 8192) + removeBob: "[{alice  [{SCRAM-SHA-512 8192 [1] [2] [3]}]}]",
@@ -27,20 +28,22 @@ func TestBothFormsAreRead(t *testing.T) {
 
 func TestMistakesAreNamedWithoutTheLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                  "no user",
-		"Dumping 0.log\n":                   "--cluster-metadata-decoder",
-		"a=b\nhorse\n":                      "line 2: write NAME=PASSWORD",
-		"a = horse":                         "white space",
-		"export horse=b":                    "word of the shell",
-		"j\xfcrgen=horse":                   "the name is not UTF-8",
-		"# users\nname\tpassword\na\thorse": "line 2: the line looks like the titles",
-		"User Name\tPassword\tTeam":         "titles",
-		"NAME=PASSWORD":                     "titles",
-		"a=b\rhorse\r":                      "line 2: write NAME=PASSWORD",
-		"a=horse\na=b":                      "same name",
-		"\xff\xfea\x00=\x00":                "UTF-16",
-		set("horse", 1, 1)[:170]:            "cut off",
-		set("horse", 3, 4096):               "malformed",
+		"":                        "no user",
+		"Dumping 0.log\n":         "--cluster-metadata-decoder",
+		"a=b\nhorse\n":            "line 2: write NAME=PASSWORD",
+		"a = horse":               "white space",
+		"export horse=b":          "word of the shell",
+		"j\xfcrgen=horse":         "line 1: the text is not UTF-8",
+		"# \xfc\nalice=horse\xe4": "line 2: the text is not UTF-8",
+		strings.Replace(set("horse", 1, 4096), "horse", "horse\xe4", 1): "line 1: the text is not UTF-8",
+		"# users\nname\tpassword\na\thorse":                             "line 2: the line looks like the titles",
+		"User Name\tPassword\tTeam":                                     "titles",
+		"NAME=PASSWORD":                                                 "titles",
+		"a=b\rhorse\r":                                                  "line 2: write NAME=PASSWORD",
+		"a=horse\na=b":                                                  "same name",
+		"a\x00=\x00b\x00":                                               "line 1: the text is not UTF-8",
+		set("horse", 1, 1)[:170]:                                        "cut off",
+		set("horse", 3, 4096):                                           "malformed",
 	} {
 		if _, _, err := Read(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "horse") {
 			t.Errorf("%q: %v", text, err)
@@ -54,7 +57,6 @@ func TestOddLinesAreReadAsTheyStandWithANote(t *testing.T) {
 		`user_alice="horse";`:   "the password is in quotes",
 		`alice='horse'`:         "the password is in quotes",
 		"alice=horse # ops":     "the password seems to be followed by a comment",
-		"alice=h\xe4rse":        "the password is not UTF-8",
 		"alice=horse\u200b":     "the password has an invisible character",
 		"alice=${horse}":        "the password looks like a variable",
 		"alice\thorse\tops":     "the password has a tab",

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"millrace/internal/textfile"
 )
 
 // keySet is the content of one response. It is immutable.
@@ -30,7 +32,7 @@ var errEncryptionKey = errors.New(`it is for encryption ("use" is "enc")`)
 // parse returns the keys in a response.
 func parse(body []byte) (set keySet, err error) {
 	var list struct{ Keys []any }
-	if err := json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), &list); err != nil {
+	if err := json.Unmarshal([]byte(textfile.Decode(body)), &list); err != nil {
 		return set, fmt.Errorf("no set of keys: %w", err)
 	}
 	for _, entry := range list.Keys {

@@ -119,7 +119,7 @@ func FuzzFiles(f *testing.F) {
 			t.Errorf("%+v", ring)
 		}
 		var s ticketSource
-		wantError(t, "profile", parseProfile(string(content), func(r relation) { s.conf = append(s.conf, r) }, func(string, bool) error { return nil }), "")
+		wantError(t, "profile", parseProfile("krb5.conf", string(content), func(r relation) { s.conf = append(s.conf, r) }, func(string, bool) error { return nil }), "")
 		s.config()
 	})
 }
@@ -142,9 +142,13 @@ func TestProfilesOfAnyEditorAreRead(t *testing.T) {
 	for _, c := range []byte(text) {
 		wide = append(wide, 0, c)
 	}
-	for _, saved := range []string{text, strings.ReplaceAll(text, "\n", "\r"), "\xfe\xff" + string(wide), string(wide)} {
+	for _, saved := range []string{text, strings.ReplaceAll(text, "\n", "\r"), "\xfe\xff" + string(wide)} {
 		if p, err := readProfile(write(t, filepath.Join(t.TempDir(), "krb5.conf"), []byte(saved))); err != nil || p.defaultRealm() != "CORP" {
 			t.Errorf("%q: %v, %v", saved, p, err)
 		}
+	}
+	for _, saved := range []string{strings.ReplaceAll(text, "CORP", "Z\xdcRICH"), string(wide)} {
+		_, err := readProfile(write(t, filepath.Join(t.TempDir(), "krb5.conf"), []byte(saved)))
+		wantError(t, "profile", err, "krb5.conf:3: the text is not UTF-8")
 	}
 }

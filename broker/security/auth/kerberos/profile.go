@@ -85,7 +85,7 @@ func (r *profileReader) file(path string) error {
 	if err != nil {
 		return err
 	}
-	return parseProfile(string(content), func(line relation) { r.all = append(r.all, line) }, r.include)
+	return parseProfile(path, string(content), func(line relation) { r.all = append(r.all, line) }, r.include)
 }
 
 // includedName matches the files of a directory that MIT Kerberos includes.
@@ -116,10 +116,10 @@ func (r *profileReader) include(path string, directory bool) error {
 }
 
 // parseProfile passes on the relations and the includes of one file. It skips lines that are neither.
-func parseProfile(text string, add func(relation), include func(path string, directory bool) error) error {
+func parseProfile(file, text string, add func(relation), include func(path string, directory bool) error) error {
 	var path []string
 	opening := "" // the name in the line before, if its brace may follow in this one
-	for line := range strings.Lines(textfile.DecodeLoosely([]byte(text))) {
+	for i, line := range strings.Split(textfile.Decode([]byte(text)), "\n") {
 		line = strings.TrimSpace(line)
 		name, value, isRelation := strings.Cut(line, "=")
 		name, value = strings.TrimRight(name, "* \t"), strings.TrimSpace(value)
@@ -132,6 +132,8 @@ func parseProfile(text string, add func(relation), include func(path string, dir
 			path = append(path, opening)
 		case line[0] == '}':
 			path = path[:max(len(path)-1, min(len(path), 1))]
+		case textfile.Check(line) != nil && (isRelation && !strings.HasPrefix(value, "{") || strings.HasPrefix(line, "include")):
+			return fmt.Errorf("%s:%d: %w", file, i+1, textfile.Check(line))
 		case !isRelation && len(words) > 1 && (words[0] == "include" || words[0] == "includedir"):
 			if err := include(strings.TrimSpace(line[len(words[0]):]), words[0] == "includedir"); err != nil {
 				return err

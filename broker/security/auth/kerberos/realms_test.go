@@ -14,7 +14,7 @@ import (
 )
 
 func profileOf(t *testing.T, text string) (p profile) {
-	wantError(t, "profile", parseProfile(text, func(r relation) { p = append(p, r) }, nil), "")
+	wantError(t, "profile", parseProfile("krb5.conf", text, func(r relation) { p = append(p, r) }, nil), "")
 	return p
 }
 

@@ -11,9 +11,9 @@ import (
 
 func TestClusterStatusShowsEachRelease(t *testing.T) {
 	s := but(three(), 1, func(n *membership.NodeStatus) { n.Release, n.Authorizer = "0.9.1", new(false) })
-	s = but(s, 2, func(n *membership.NodeStatus) { n.Authorizer = new(false) })
+	s = but(s, 2, func(n *membership.NodeStatus) { n.Release, n.Authorizer = "0.8.0", new(false) })
 	var out strings.Builder
-	if err := writeStatus(&out, &s); err != nil || !regexp.MustCompile(`RELEASE\n1.* 0\.9\.1\n2.* older\n3.* -\n`).MatchString(out.String()) {
+	if err := writeStatus(&out, &s); err != nil || !regexp.MustCompile(`RELEASE\n1.* 0\.9\.1\n2.* 0\.8\.0\n3.* -\n`).MatchString(out.String()) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

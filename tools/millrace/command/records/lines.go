@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"unicode/utf8"
 
+	"millrace/internal/textfile"
 	"millrace/tools/millrace/cli"
 )
 
@@ -73,6 +74,11 @@ func eachLine(ctx context.Context, in io.Reader, delimiter string, notices io.Wr
 	var end error // why there are no more lines, once lines is closed
 	go func() {
 		defer close(lines)
+		if delimiter == "" {
+			if in, end = asText(in); end != nil {
+				return
+			}
+		}
 		s := bufio.NewScanner(in)
 		s.Buffer(nil, cli.LineMax)
 		s.Split(ends.split)
@@ -101,13 +107,8 @@ func eachLine(ctx context.Context, in io.Reader, delimiter string, notices io.Wr
 			case !ok:
 				return end
 			}
-			if number == 1 && delimiter == "" {
-				if strings.HasPrefix(line, cli.MarkUTF16LE) || strings.HasPrefix(line, cli.MarkUTF16BE) {
-					return errors.New("the input is text in UTF-16: save it as UTF-8")
-				}
-				if line = strings.TrimPrefix(line, cli.MarkUTF8); ends.cr.Load() {
-					cli.Notef(notices, "the input has no LF, so each CR ends a record; to keep a CR in a value, end the value's line with LF")
-				}
+			if number == 1 && ends.cr.Load() {
+				cli.Notef(notices, "the input has no LF, so each CR ends a record; to keep a CR in a value, end the value's line with LF")
 			}
 			if delimiter != "" && !ends.found.Load() {
 				cli.Notef(notices, "the delimiter %q does not occur in the input, so all of it is one record%s", delimiter, otherLineEnds(line, delimiter))
@@ -117,6 +118,21 @@ func eachLine(ctx context.Context, in io.Reader, delimiter string, notices io.Wr
 			}
 		}
 	}
+}
+
+// asText decodes an input that may begin with a byte order mark. Any other input bypasses the decoder, which would hold back a
+// typed line of one letter.
+func asText(in io.Reader) (io.Reader, error) {
+	var first [1]byte
+	if _, err := io.ReadFull(in, first[:]); errors.Is(err, io.EOF) {
+		return strings.NewReader(""), nil // a terminal reports the end only once
+	} else if err != nil {
+		return nil, err
+	}
+	if in = io.MultiReader(bytes.NewReader(first[:]), in); first[0] < utf8.RuneSelf {
+		return in, nil
+	}
+	return textfile.NewReader(in), nil
 }
 
 // otherLineEnds completes a notice if a text has the delimiter with other line ends. Otherwise it returns "".

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"millrace/tools/millrace/cli"
 )
@@ -49,7 +50,7 @@ func TestLinesAsFilesHaveThem(t *testing.T) {
 		{"\x00a\rb", []string{"\x00a\rb"}, ""},
 		{"\xf0\r\x9a", []string{"\xf0\r\x9a"}, ""},
 		{"{\r\"value\":1}", []string{"{\r\"value\":1}"}, ""},
-		{"\xff\xfea\x00\n\x00", nil, "UTF-16"},
+		{"\xff\xfea\x00\n\x00\xfc\x00", []string{"a", "ü"}, ""},
 		{"a\n" + strings.Repeat("x", cli.LineMax+1) + "\nb\n", []string{"a"}, "line 2 of the input has more than 16 MiB"},
 		{"a\nstop\nb\n", []string{"a"}, "line 2 of the input has a reason: the lines before it were sent"},
 		{"stop\n", nil, "line 1 of the input has a reason: nothing was sent"},
@@ -100,5 +101,16 @@ func TestProduceEndsWhenItIsInterrupted(t *testing.T) {
 	err = eachLine(t.Context(), strings.NewReader(strings.Repeat("x", cli.LineMax+1)), "", io.Discard, func(string) error { return nil })
 	if err == nil || !strings.Contains(err.Error(), "16 MiB") {
 		t.Errorf("a long line: %v", err)
+	}
+}
+
+func TestAShortFirstLineIsNotHeldBack(t *testing.T) {
+	in, typed := io.Pipe()
+	go func() { _, _ = io.WriteString(typed, "a\n") }()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var got string
+	if err := eachLine(ctx, in, "", io.Discard, func(line string) error { got = line; return typed.Close() }); err != nil || got != "a" {
+		t.Errorf("%q, %v", got, err)
 	}
 }

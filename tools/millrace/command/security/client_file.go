@@ -19,6 +19,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/security/auth"
+	"millrace/internal/textfile"
 	"millrace/tools/millrace/authority"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/command/connect"
@@ -83,7 +84,7 @@ func (f *clientFiles) prepare(ctx context.Context, r kmsg.Requestor, user, passw
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.names(), err)
 	}
-	login := clientLogin{ca: string(ca), user: user, password: password}
+	login := clientLogin{ca: textfile.Decode(ca), user: user, password: password}
 	if login.bootstrap, err = bootstrapOf(ctx, r, own); err != nil {
 		return nil, err
 	}

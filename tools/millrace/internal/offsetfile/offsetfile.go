@@ -51,9 +51,9 @@ var (
 	brokenRow = regexp.MustCompile(`^\s*"?[\w.-]+"?(\s*[,;\t|][ "]*\d+[ "]*[,;\t|][^,;\t|]|\s+\d+(\s+\S*\d\S*){1,2}\s*$)`)
 )
 
-// Parse reads the offsets of a group. The content may be in any encoding of package textfile.
+// Parse reads the offsets of a group.
 func Parse(content []byte, group string) (*File, error) {
-	text := strings.NewReplacer("\ufeff", "", "\u00a0", " ", "\x1a", "").Replace(textfile.DecodeLoosely(content))
+	text := strings.NewReplacer("\ufeff", "", "\u00a0", " ", "\x1a", "").Replace(textfile.Decode(content))
 	lines := strings.Split(colour.ReplaceAllString(text, ""), "\n")
 	p := parser{file: File{HasPrevious: true}, group: group, seen: map[place]Row{}, others: map[string]bool{}}
 	firstHeader := slices.IndexFunc(lines, func(line string) bool { return headerOf(line) != nil })
@@ -68,11 +68,12 @@ func Parse(content []byte, group string) (*File, error) {
 			}
 			continue
 		}
-		mayBeTitle := len(p.file.Rows) == 0 && p.columns == nil && (i < firstHeader || !numberField.MatchString(line))
-		if err := p.add(line, i+1); err != nil && mayBeTitle && !brokenRow.MatchString(line) {
+		shape := strings.ToValidUTF8(strings.ReplaceAll(line, "\x00", ""), " ") // a row in another encoding is no title
+		mayBeTitle := len(p.file.Rows) == 0 && p.columns == nil && (i < firstHeader || !numberField.MatchString(shape))
+		if err := p.add(line, i+1); err != nil && mayBeTitle && !brokenRow.MatchString(shape) {
 			p.file.Titles = append(p.file.Titles, i+1)
 		} else if err != nil {
-			return nil, fmt.Errorf("line %d: %w", i+1, err)
+			return nil, fmt.Errorf("line %d: %w", i+1, cmp.Or(textfile.Check(line), err))
 		}
 	}
 	switch f := &p.file; {
@@ -129,13 +130,13 @@ func (p *parser) add(line string, number int) error {
 		if other := fields[c.group]; !p.others[other] {
 			p.others[other], p.file.OtherGroups = true, append(p.file.OtherGroups, other)
 		}
-		return nil
+		return textfile.Check(fields[c.group]) // in another encoding it may be this group
 	}
 	if fields[c.topic] == "-" && fields[c.partition] == "-" { // a member without partitions
 		return nil
 	}
 	row, err := c.row(fields)
-	if err = cmp.Or(err, c.checkUnknown(fields)); err != nil {
+	if err = cmp.Or(err, textfile.Check(row.Topic), c.checkUnknown(fields)); err != nil {
 		return err
 	}
 	row.Line = number

@@ -39,8 +39,10 @@ func nameIn(space, name string) avroName {
 	return avroName{space, name}
 }
 
-// avroParser reads only the attributes that decide the bytes and their JSON, so no other attribute can refuse a schema. The
-// libraries validate them all, and each differently.
+// avroParser reads only the attributes that decide the bytes and their JSON, so no other attribute can refuse a schema: the
+// records exist already, whatever a validator thinks of their schema. The libraries validate all attributes. twmb/avro 1.11.0, even
+// with lax names, refuses 13 of the 17 schemas whose records TestAvroSchemasAreNotValidated reads. Eight of them are decimals
+// with an invalid or a very large precision or scale, although Avro's specification says to ignore an invalid logical type.
 type avroParser struct {
 	own, all map[avroName]*avroType // the definitions in the current text, and in all texts
 	uses     []avroUse
