@@ -4,19 +4,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
 
 	"millrace/broker/security/auth"
 	"millrace/broker/security/certs"
@@ -33,8 +32,7 @@ const (
 )
 
 const (
-	tokenTimeout  = 10 * time.Second
-	tokenBytesMax = 1 << 20
+	tokenTimeout = 10 * time.Second
 	// tokenReuse is how long an issuer's token serves further connections, unless that is more than half of its life.
 	tokenReuse = time.Minute
 )
@@ -45,7 +43,7 @@ type tokenSource struct {
 	endpoint          *url.URL
 	id, secret, scope string
 	extensions        map[string]string // of SASL, such as logicalCluster
-	client            *http.Client
+	transport         http.RoundTripper
 
 	mu         sync.Mutex // guards the rest; not held during a request
 	last       string
@@ -73,7 +71,7 @@ func newTokenSource(values, options map[string]string) (*tokenSource, error) {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
 	s := &tokenSource{
-		client: &http.Client{Transport: transport}, endpoint: endpoint, id: cmp.Or(values[clientIDSetting], options["clientId"]), secret: cmp.Or(values[clientSecretSetting], options["clientSecret"]),
+		transport: transport, endpoint: endpoint, id: cmp.Or(values[clientIDSetting], options["clientId"]), secret: cmp.Or(values[clientSecretSetting], options["clientSecret"]),
 		scope: cmp.Or(values[scopeSetting], options["scope"]), extensions: map[string]string{},
 	}
 	for option, value := range options {
@@ -134,51 +132,40 @@ func (s *tokenSource) token(ctx context.Context) (oauth.Auth, error) {
 
 // request asks the issuer for a token, and remembers it.
 func (s *tokenSource) request(ctx context.Context) (oauth.Auth, error) {
-	form := url.Values{"grant_type": {"client_credentials"}}
-	if s.scope != "" {
-		form.Set("scope", s.scope)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.endpoint.String(), strings.NewReader(form.Encode()))
-	if err != nil {
-		return oauth.Auth{}, err
-	}
-	req.SetBasicAuth(s.id, s.secret)
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	proxy, _ := http.ProxyFromEnvironment(req) // Do reports the error
-	dial.System.Await(ctx, cmp.Or(proxy, req.URL).Hostname())
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: s.endpoint}) // the request reports the error
+	dial.System.Await(ctx, cmp.Or(proxy, s.endpoint).Hostname())
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Transport: s}), tokenTimeout)
 	defer cancel()
-	resp, err := s.client.Do(req.WithContext(ctx))
+	grant := clientcredentials.Config{ClientID: s.id, ClientSecret: s.secret, TokenURL: s.endpoint.String(), Scopes: strings.Fields(s.scope), AuthStyle: oauth2.AuthStyleInHeader}
+	token, err := grant.Token(ctx)
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		// Only the fields of RFC 6749, section 5.2, are shown: error pages may repeat the request with its credentials.
+		reason := strings.ReplaceAll(strings.TrimSpace(refusal.ErrorCode+" "+refusal.ErrorDescription), s.secret, "[hidden]")
+		return oauth.Auth{}, errors.New(strings.TrimSuffix(fmt.Sprintf("token: %s responds with %s: %.200s", s.endpoint.Host, refusal.Response.Status, reason), ": "))
+	}
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		err = failed.Err // without the URL, whose query may have the secret
 	}
 	if err != nil {
 		return oauth.Auth{}, fmt.Errorf("token: %s: %w", s.endpoint.Host, err)
 	}
-	defer func() { _ = resp.Body.Close() }() // what matters was read
-	text, err := io.ReadAll(io.LimitReader(resp.Body, tokenBytesMax))
-	if err != nil {
-		return oauth.Auth{}, fmt.Errorf("token: %w", err)
-	}
-	var answer struct {
-		Token       string `json:"access_token"`
-		Life        any    `json:"expires_in"` // seconds; some issuers write a string
-		Error       string `json:"error"`
-		Description string `json:"error_description"`
-	}
-	err = json.Unmarshal(text, &answer)
-	if resp.StatusCode != http.StatusOK {
-		// Only the fields of RFC 6749, section 5.2, are shown: error pages may repeat the request with its credentials.
-		reason := strings.ReplaceAll(strings.TrimSpace(answer.Error+" "+answer.Description), s.secret, "[hidden]")
-		return oauth.Auth{}, errors.New(strings.TrimSuffix(fmt.Sprintf("token: %s responds with %s: %.200s", s.endpoint.Host, resp.Status, reason), ": "))
-	}
-	if err != nil || answer.Token == "" {
-		return oauth.Auth{}, errors.New("token: the response of " + s.endpoint.Host + " has no access_token")
-	}
-	seconds, _ := strconv.ParseFloat(fmt.Sprint(answer.Life), 64) // a token of unknown life is used once
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last, s.reuseUntil = answer.Token, began.Add(time.Duration(min(max(seconds/2, 0), tokenReuse.Seconds())*float64(time.Second)))
-	return oauth.Auth{Token: answer.Token}, nil
+	s.last, s.reuseUntil = token.AccessToken, began.Add(min(token.Expiry.Sub(began)/2, tokenReuse)) // a token of unknown life is used once
+	return oauth.Auth{Token: token.AccessToken}, nil
+}
+
+// RoundTrip makes package oauth2 work with the issuers that Kafka's clients work with. Like them, it sends the id and the secret without
+// URL encoding, and takes the response for JSON whatever its content type is.
+func (s *tokenSource) RoundTrip(req *http.Request) (*http.Response, error) {
+	if _, _, ok := req.BasicAuth(); ok { // a redirect to another host has no credentials
+		req = req.Clone(req.Context())
+		req.SetBasicAuth(s.id, s.secret)
+	}
+	resp, err := s.transport.RoundTrip(req)
+	if err == nil {
+		resp.Header.Set("Content-Type", "application/json")
+	}
+	return resp, err
 }

@@ -37,7 +37,7 @@ func TestTokensComeFromAFileOrAnIssuer(t *testing.T) {
 	}
 	issuer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, secret, _ := r.BasicAuth()
-		if id != "me" || secret != "s3cret" || r.FormValue("grant_type") != "client_credentials" || r.FormValue("scope") != "kafka" {
+		if id != "me" || secret != "s3+cr/et=" || r.FormValue("grant_type") != "client_credentials" || r.FormValue("scope") != "kafka" {
 			http.Error(w, "no", http.StatusUnauthorized)
 			return
 		}
@@ -49,7 +49,7 @@ func TestTokensComeFromAFileOrAnIssuer(t *testing.T) {
 		endpoint, secret, want string
 	}{
 		{"file://" + file, "", "from-a-file"},
-		{issuer.URL, "s3cret", "from-the-issuer"},
+		{issuer.URL, "s3+cr/et=", "from-the-issuer"},
 		{issuer.URL, "wrong", ""},
 	} {
 		s, err := newTokenSource(map[string]string{tokenEndpoint: c.endpoint, scopeSetting: "kafka"}, map[string]string{"clientId": "me", "clientSecret": c.secret, "ssl.truststore.certificates": authority})
