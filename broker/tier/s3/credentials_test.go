@@ -177,6 +177,25 @@ func TestACredentialsFileThatTheSDKPassesOverIsExplained(t *testing.T) {
 	}
 }
 
+func TestARegionIsNotLostToTheEncodingOfItsFile(t *testing.T) {
+	const text = "[default]\nregion = eu-west-1\n"
+	for saved, want := range map[string]string{
+		"\ufeff" + text: "byte order mark", strings.ReplaceAll(text, "\n", "\r"): "CR alone",
+		"\ufeff# mine\n" + text: "eu-west-1", strings.ReplaceAll(text, "\n", "\r\n"): "eu-west-1",
+	} {
+		setAWS(t)
+		file := filepath.Join(t.TempDir(), "config")
+		writeFile(t, file, saved)
+		t.Setenv("AWS_CONFIG_FILE", file)
+		t.Setenv("AWS_REGION", "")
+		u, _ := url.Parse("s3://bucket?endpoint=http://127.0.0.1:1")
+		s, err := openURL(t, u).(*bucket).currentSession(t.Context())
+		if err == nil && s.region != want || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %+v, %v", saved, s, err)
+		}
+	}
+}
+
 // TestTheMachinesRegionIsUsedIfNothingNamesOne only loads the configuration; it sends nothing.
 func TestTheMachinesRegionIsUsedIfNothingNamesOne(t *testing.T) {
 	for _, c := range []struct{ url, variable, machine, want string }{

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/config"
+
+	"millrace/internal/textfile"
 )
 
 // The SDK passes over a file that it cannot open, and every line that it does not understand. The functions of this file
@@ -19,10 +21,39 @@ import (
 
 const sharedFileMax = 1 << 20
 
-var sectionLine = regexp.MustCompile(`(?m)^[ \t]*\[[ \t]*([^\]\n]*?)[ \t]*\]`)
+var sectionLine = regexp.MustCompile(`(?m)^[ \t]*\[[ \t]*([^\]\n]*?)[ \t]*\][^\r\n]*\r*$`)
 
 func credentialsFile() string {
 	return cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename())
+}
+
+func configFile() string {
+	return cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename())
+}
+
+func profileName() string {
+	return cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+}
+
+// missedProfile returns an error if a file has the profile in an encoding in which the SDK passes over it. The SDK would go on
+// with another region, or with the credentials of the machine.
+func missedProfile() error {
+	hasProfile := func(text string) bool {
+		return slices.ContainsFunc(sections(text), func(name string) bool { return strings.TrimPrefix(name, "profile ") == profileName() })
+	}
+	paths := []string{configFile()}
+	if os.Getenv("AWS_ACCESS_KEY_ID") == "" {
+		paths = append(paths, credentialsFile())
+	}
+	for _, path := range paths {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+			continue
+		}
+		if text, problem := readShared(path, false); problem != "" && !hasProfile(text) && hasProfile(textfile.Decode([]byte(text))) {
+			return errors.New(problem)
+		}
+	}
+	return nil
 }
 
 // sourcesProblem says why the variables and files give no credentials, or returns "" if none of them is meant to.
@@ -35,12 +66,12 @@ func sourcesProblem() string {
 
 // filesProblem says why the credentials file and the config file have not given the profile's keys, or returns "".
 func filesProblem() string {
-	path, profile := credentialsFile(), cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+	path, profile := credentialsFile(), profileName()
 	text, problem := readShared(path, os.Getenv("AWS_SHARED_CREDENTIALS_FILE") != "")
 	if problem != "" {
 		return problem
 	}
-	configText, problem := readShared(cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename()), false)
+	configText, problem := readShared(configFile(), false)
 	if problem != "" || strings.TrimSpace(text) == "" {
 		return problem
 	}
@@ -58,7 +89,7 @@ func filesProblem() string {
 	}
 }
 
-// readShared returns the text of one of the SDK's files, or why the SDK cannot read it.
+// readShared returns the text of one of the SDK's files, and why the SDK may be unable to read it.
 func readShared(path string, mustExist bool) (text, problem string) {
 	f, err := os.Open(path)
 	var b []byte
@@ -72,9 +103,9 @@ func readShared(path string, mustExist bool) (text, problem string) {
 	case err != nil:
 		return "", err.Error()
 	case strings.ContainsAny(text, "\x00\ufeff"): // the SDK opens the file itself, so package textfile cannot decode it first
-		return "", path + " is in UTF-16 or has a byte order mark: save it as UTF-8 without one"
+		return text, path + " is in UTF-16 or has a byte order mark: save it as UTF-8 without one"
 	case strings.Contains(text, "\r") && !strings.Contains(strings.TrimSpace(text), "\n"):
-		return "", path + " ends its lines with CR alone: save it with LF or CR LF"
+		return text, path + " ends its lines with CR alone: save it with LF or CR LF"
 	}
 	return text, ""
 }

@@ -95,6 +95,8 @@ func (b *bucket) load(ctx context.Context) (*session, error) {
 		if problem := filesProblem(); problem != "" {
 			err = errors.New(problem)
 		}
+	} else if err == nil {
+		err = missedProfile()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("AWS configuration: %w", err)
