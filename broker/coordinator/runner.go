@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 )
 
 // Options are the options of New.
@@ -153,10 +152,6 @@ func (r *Runner[M]) apply(e Effects) {
 	for range rejectRounds {
 		written, err := r.append(e.Records)
 		if err == nil {
-			if disabledrules.AnswerFromMemory && len(e.Records) == 0 {
-				send(e.Replies)
-				e.Replies = nil
-			}
 			r.hold(e.Replies)
 			r.holdCalls(e.Calls)
 			return

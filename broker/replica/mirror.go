@@ -7,7 +7,6 @@ import (
 
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -37,7 +36,7 @@ type MirrorSettings struct {
 
 // RefusesProducer reports whether a producer id may not write to the topic.
 func (m *MirrorSettings) RefusesProducer(id int64) bool {
-	return id >= 0 && id < m.OldProducerIDs && !disabledrules.AnyProducerID
+	return id >= 0 && id < m.OldProducerIDs
 }
 
 // withMirror adds to resolved settings what a topic's mirror changes. Until the switch only the source deletes records.
@@ -128,7 +127,7 @@ func (p *Partition) appendGiven(start int64, batches []byte) error {
 	if err == nil {
 		err = p.log.AppendAt(from, batches, p.hw.Load())
 	}
-	if err == nil && !disabledrules.MirrorsUncounted {
+	if err == nil {
 		p.traffic.in.Add(int64(len(batches)))
 	}
 	if p.lead.HasFollowers() && p.log.AppendedEnd() > start {
@@ -184,7 +183,7 @@ func (p *Partition) passGate() error {
 			return err
 		}
 	}
-	if p.log.LastStableOffset(p.hw.Load()) < switchOffset && !disabledrules.KeepOpenTransactions {
+	if p.log.LastStableOffset(p.hw.Load()) < switchOffset {
 		for _, e := range p.log.Producers() {
 			if e.TxnStartOffset < 0 || e.TxnStartOffset >= switchOffset {
 				continue
@@ -204,7 +203,7 @@ func (p *Partition) passGate() error {
 func (p *Partition) AwaitsCopy() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !disabledrules.RefuseBeyondEnd && (p.gate == gateCopying || p.gate == gateCompleting && p.log.AppendedEnd() < p.mirror.Switch.Offset)
+	return p.gate == gateCopying || p.gate == gateCompleting && p.log.AppendedEnd() < p.mirror.Switch.Offset
 }
 
 // EndOfEpoch answers a client's OffsetForLeaderEpoch. An epoch of a mirror's source has no end here, so that a client that brings

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"millrace/engine"
-	"millrace/internal/disabledrules"
 )
 
 // Errors of reads from the store.
@@ -95,7 +94,7 @@ func (p *Partition) readLocal(r engine.ReadRequest, committedOnly bool, dst []en
 	}
 	p.set.betweenReads(p)
 	found.Aborted = log.AbortedTxns(r.Offset, info.NextOffset)
-	if r.Offset < log.LocalStart() && !disabledrules.NoLocalRecheck {
+	if r.Offset < log.LocalStart() {
 		engine.ReleaseSpans(spans[len(dst):]) // the log may have dropped their aborted transactions since the read
 		return dst, none, engine.ErrNotLocal
 	}

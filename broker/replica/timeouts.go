@@ -3,8 +3,6 @@ package replica
 import (
 	"sync"
 	"sync/atomic"
-
-	"millrace/internal/disabledrules"
 )
 
 // expiry is the state of Set.Expire. The timeout of a request with acks=all runs only while one of the replicas that it waits for
@@ -51,10 +49,7 @@ func (e *expiry) look(now int64) {
 // progress returns the last time at which all replicas that a partition waits for were storing records. A broker that expects its
 // lease back lets producers wait through the outage. p.mu must be held, and p must lead.
 func (e *expiry) progress(p *Partition, now int64, outage bool) int64 {
-	switch {
-	case disabledrules.TimeOutInQueue:
-		return 0
-	case outage:
+	if outage {
 		return now
 	}
 	at, end := now-int64(p.log.Shard().FlushAge()), p.log.AppendedEnd()

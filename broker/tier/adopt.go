@@ -13,7 +13,6 @@ import (
 	"millrace/broker/tier/store"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -58,7 +57,7 @@ func (m *Manager) adopt(l *leader) task {
 	return m.revise(l, func(ctx context.Context, at raft.TierPointer) (raft.TierPointer, error) {
 		accept := func(ix *object.Index) (bool, error) { return agrees(ctx, m.o.Store, ix, p.Log(), p.LastStableOffset()) }
 		found, err := m.bestChainFor(ctx, p, partition, at, accept)
-		if err == nil && hasHole(p, found) && !disabledrules.NoEarlierChain {
+		if err == nil && hasHole(p, found) {
 			found, err = earlierChain(ctx, m.o.Store, partition, found, p.Log().LocalStart(), accept)
 		}
 		if err == nil && hasHole(p, found) {

@@ -8,7 +8,6 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -224,7 +223,7 @@ func (m *Manager) consider(l *leader) {
 	case m.stopped():
 	case !m.adopted(l):
 		m.run(&m.adoptions, l, &l.adoption, m.adopt)
-	case hasHole(p, l.pointer) && !disabledrules.IgnoreStop:
+	case hasHole(p, l.pointer):
 		m.stopForHole(l, p)
 	default:
 		m.considerRetention(l, p)

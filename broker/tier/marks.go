@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/broker/tier/store"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -98,7 +97,7 @@ type ownership struct {
 }
 
 // stopped reports whether the metadata forbids uploads and deletion until the next claim.
-func (m *Manager) stopped() bool { return m.img.TierOwner().Stopped != "" && !disabledrules.IgnoreStop }
+func (m *Manager) stopped() bool { return m.img.TierOwner().Stopped != "" }
 
 // ours reports whether the newest listing has shown that the store belongs to this cluster.
 func (m *Manager) ours() bool {
@@ -177,9 +176,6 @@ func (m *Manager) lookAgain(well bool) {
 func (m *Manager) judge(listed []raft.TierMark, img *raft.Image, began time.Duration) {
 	o, owner := &m.owner, img.TierOwner()
 	known, unknown := sortMarks(listed, owner)
-	if disabledrules.IgnoreMarks {
-		known, unknown = listed, nil
-	}
 	problem := ""
 	switch {
 	case len(unknown) > 0:
@@ -191,7 +187,7 @@ func (m *Manager) judge(listed []raft.TierMark, img *raft.Image, began time.Dura
 		m.reportStop(problem)
 	}
 	o.problem, o.until, o.claims = problem, began+m.o.Timing.lease(), owner.Claims
-	o.good = len(known) > 0 && len(unknown) == 0 && (owner.Stopped == "" || disabledrules.IgnoreStop)
+	o.good = len(known) > 0 && len(unknown) == 0 && owner.Stopped == ""
 	o.owned = o.owned || o.good
 	m.allowLocalDeletion()
 	for _, q := range []*queue{&m.adoptions, &m.puts, &m.builds, &m.deletions} {
@@ -211,7 +207,7 @@ func (m *Manager) contests(listed []raft.TierMark, owner raft.TierOwner) bool {
 	known, unknown := sortMarks(listed, owner)
 	conflict := conflictMark(owner.NewestMark())
 	isCopy := func(mark raft.TierMark) bool { return conflictMark(mark) == conflict }
-	return (len(known) > 0 || m.owner.owned) && slices.ContainsFunc(unknown, isCopy) && !slices.Contains(listed, conflict) && !disabledrules.IgnoreMarks
+	return (len(known) > 0 || m.owner.owned) && slices.ContainsFunc(unknown, isCopy) && !slices.Contains(listed, conflict)
 }
 
 // stillContends reports whether a stopped cluster must go on writing marks, so that a claim by its copy is refused while it
@@ -220,7 +216,7 @@ func (m *Manager) stillContends(listed []raft.TierMark, owner raft.TierOwner) bo
 	known, unknown := sortMarks(listed, owner)
 	claimed := func(mark raft.TierMark) bool { return mark.Sequence > conflictMark(owner.NewestMark()).Sequence }
 	// The copy may have deleted the marks that the two share.
-	contested := m.owner.owned && slices.Contains(listed, conflictMark(owner.NewestMark())) && !disabledrules.SilentWithoutMarks
+	contested := m.owner.owned && slices.Contains(listed, conflictMark(owner.NewestMark()))
 	return (len(known) > 0 || contested) && !slices.ContainsFunc(unknown, claimed)
 }
 

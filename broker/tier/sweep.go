@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -69,9 +68,6 @@ func (m *Manager) considerSweep(l *leader) {
 	case now >= l.fullAt && l.pointer.End > 0:
 		l.planned, l.sweptTo = &sweep{basis: l.pointer, below: l.pointer.End, at: now + t.Delete}, l.pointer.Start
 		l.fullAt = now + t.Sweep - time.Duration(m.env.Random()%uint64(t.Sweep/4))
-		if disabledrules.SweepAboveEnd {
-			l.planned.below = math.MaxInt64
-		}
 	case l.pointer.Start > l.sweptTo:
 		l.planned, l.sweptTo = &sweep{basis: l.pointer, below: l.pointer.Start, at: now + t.Delete}, l.pointer.Start
 	}

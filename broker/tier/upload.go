@@ -13,7 +13,6 @@ import (
 	"millrace/broker/tier/object"
 	"millrace/broker/tier/store"
 	"millrace/engine"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -65,14 +64,6 @@ func (l *leader) end() int64 {
 	return l.pointer.End
 }
 
-// uploadLimit returns the end of the records that may be uploaded.
-func uploadLimit(p *replica.Partition) int64 {
-	if disabledrules.UploadUnstable {
-		return p.HighWatermark()
-	}
-	return p.LastStableOffset()
-}
-
 func (m *Manager) copyDisabled(l *leader) bool {
 	return strings.EqualFold(strings.TrimSpace(m.img.TopicConfig(l.topic)["remote.log.copy.disable"]), "true")
 }
@@ -90,7 +81,7 @@ func (m *Manager) considerUpload(l *leader, p *replica.Partition) {
 
 // uploadEnd returns the offset up to which records should be uploaded now, or 0.
 func (m *Manager) uploadEnd(l *leader, p *replica.Partition) int64 {
-	from, limit := l.end(), uploadLimit(p)
+	from, limit := l.end(), p.LastStableOffset()
 	switch {
 	case limit <= from, len(l.pending) >= pendingMax, m.copyDisabled(l), m.env.Elapsed() < l.pausedUntil:
 		return 0
@@ -204,7 +195,7 @@ func (m *Manager) put(l *leader, u *upload) task {
 		switch {
 		case err != nil && (logFailed.Load() || errors.Is(err, object.ErrChanged)):
 			return local(err)
-		case err != nil || disabledrules.NoReadBack:
+		case err != nil:
 			return err
 		}
 		return o.Confirm(ctx, m.o.Store)

@@ -4,8 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"millrace/internal/disabledrules"
 )
 
 // Kind is a kind of request that has its own regulator and its own latency.
@@ -121,9 +119,6 @@ func (m *Model) Rate() int64 {
 func (m *Model) Latency(k Kind) time.Duration {
 	if m == nil {
 		return 0
-	}
-	if disabledrules.LatencyIsGuessed {
-		return time.Millisecond
 	}
 	return time.Duration(m.kinds[k].latency.Load())
 }
@@ -308,7 +303,7 @@ func (m *Model) endSpan(now, length time.Duration) {
 	m.copyRate.Store(int64(float64(copied-m.copiedFrom) / length.Seconds()))
 	m.spanAt, m.copiedFrom = now, copied
 	rises := rate > m.rate.Load()*5/4
-	if rate > m.rate.Load() || disabledrules.LatencyIsGuessed {
+	if rate > m.rate.Load() {
 		m.rate.Store(rate)
 	}
 	for k := range m.kinds {

@@ -152,10 +152,6 @@ const (
 	HandOverUnadmitted = false
 	// CompareEndsOnly: an elected replica keeps records that a witness has deleted.
 	CompareEndsOnly = false
-	// LatencyIsGuessed: the model of a device takes its latency for 1 ms, and lets each sample set its rate.
-	LatencyIsGuessed = false
-	// TurnsNeverEnd: the admission keeps counting the bytes of a turn that has ended.
-	TurnsNeverEnd = false
 	// StaleELR: replicas stay eligible although records were acknowledged without them.
 	StaleELR = false
 	// UncleanElection: any live replica may lead a partition without an eligible one, whatever the topic's settings
@@ -200,199 +196,14 @@ const (
 	RestartWithoutSeed = false
 	// KeepEndedRun: a replica keeps its log start although the objects below its local start are gone.
 	KeepEndedRun = false
-	// NoLocalRecheck: a read does not notice that the local start has passed it, and with it its aborted transactions.
-	NoLocalRecheck = false
 )
 
 // Sick nodes.
 const (
-	// KeepClients: a broker that is cut off names itself as the leader to the clients that it has refused.
-	KeepClients = false
-	// WaitAtTheEnd: a broker that is cut off lets consumers wait at the end of its logs.
-	WaitAtTheEnd = false
-	// WaitForFollowers: a broker that is cut off lets acks=all wait until the request times out.
-	WaitForFollowers = false
 	// LeadAlone: a leader whose followers all stall removes them from the ISR.
 	LeadAlone = false
 	// LeadWithOldMetadata: a broker that gets no metadata keeps its roles while its heartbeats arrive.
 	LeadWithOldMetadata = false
-	// FixedReturn: leaderships return after the same delay, however often their replica has dropped out.
-	FixedReturn = false
-)
-
-// Coordinators and groups.
-const (
-	// AnswerFromMemory sends the replies of steps without records at once, although another broker may be the coordinator by
-	// now.
-	AnswerFromMemory = false
-	// OffsetsGoWithTheGroup makes the tombstone of a classic group delete its offsets.
-	OffsetsGoWithTheGroup = false
-	// MembersBeforeEpoch writes the record of a new epoch after those of the members that it is for.
-	MembersBeforeEpoch = false
-	// TakenAtOnce assigns a partition to its next owner before the last one has confirmed the revocation.
-	TakenAtOnce = false
-	// ExactEpochs fences a member whose last answer was lost.
-	ExactEpochs = false
-	// AnyShareWrite lets a late write of a share group's state replace a newer one of the same leader.
-	AnyShareWrite = false
-	// AnyShareLeader lets a leader save the state of a share group after its successor has loaded it.
-	AnyShareLeader = false
-	// AnyOffsetsCoordinator is AnyCoordinator for the offsets that a transaction commits.
-	AnyOffsetsCoordinator = false
-	// CopyOverwritesCommits stores the offsets of a mirror's source for a group that has moved.
-	CopyOverwritesCommits = false
-)
-
-// Share partitions.
-const (
-	// AnswerBeforeWrite answers acknowledgements before the coordinator has the new state.
-	AnswerBeforeWrite = false
-	// LockEndsInWrite makes acknowledged records available again if their lock ends before the state is written.
-	LockEndsInWrite = false
-	// UnsavedStart delivers records before the coordinator knows where the group has begun.
-	UnsavedStart = false
-)
-
-// Rules for idempotent producers.
-const (
-	// GapAfterRefusal reports every gap in a producer's sequence, also behind a batch that has got a retriable error.
-	GapAfterRefusal = false
-	// GapAfterTruncation reports the gap behind a batch that the leader has truncated between two of its epochs.
-	GapAfterTruncation = false
-	// OvertakeRefused lets a log take a batch as the first one of its producer although an earlier one was refused.
-	OvertakeRefused = false
-	// PassParked keeps reading a connection whose Produce request is parked, and appends the next request at once.
-	PassParked = false
-)
-
-// Mirrors.
-const (
-	// AnyNote: a note counts for the batches of later leader epochs too.
-	AnyNote = false
-	// NoEpochCheck: the copy goes on after an election without comparing the logs.
-	NoEpochCheck = false
-	// LossByHighWatermark: a high watermark of the source below the end of the log counts as a loss.
-	LossByHighWatermark = false
-	// RefuseBeyondEnd: a fetch beyond the end of a mirrored partition is out of range.
-	RefuseBeyondEnd = false
-	// EmptyIsHole: the copy skips to the source's high watermark after an empty response.
-	EmptyIsHole = false
-	// AnyHole: a partition that has skipped compacted offsets is switched before its keys are compared with the source's.
-	AnyHole = false
-	// ForgetHoles: a new leader takes the log that it has inherited for verified.
-	ForgetHoles = false
-	// AnyProducerID: producer ids from before the first mirror may write to its topics.
-	AnyProducerID = false
-	// AckBeforeCopy: a forwarded batch is acknowledged as soon as the source has it.
-	AckBeforeCopy = false
-	// SwitchAtHighWatermark: the switch takes the source's high watermark for its end.
-	SwitchAtHighWatermark = false
-	// SwitchBeforeCommit: a leader notes the switch offset before its high watermark is there.
-	SwitchBeforeCommit = false
-	// SwitchInTransaction: a planned switch does not wait for open transactions.
-	SwitchInTransaction = false
-	// ReuseLostOffsets: a forced switch continues at the end of the copy.
-	ReuseLostOffsets = false
-	// KeepOpenTransactions: the source's open transactions are not aborted after the switch.
-	KeepOpenTransactions = false
-	// NoWaitForSource: members join, and offsets are fetched, without a question to the source.
-	NoWaitForSource = false
-	// UnlimitedOffsets: copied offsets may lie beyond the switch offset or a proven loss.
-	UnlimitedOffsets = false
-)
-
-// Tiered storage.
-const (
-	// UploadUnstable uploads records of transactions that are still open.
-	UploadUnstable = false
-	// NoReadBack commits an object without reading its manifest back.
-	NoReadBack = false
-	// LogWins lets a new leader go on with a log that disagrees with the store.
-	LogWins = false
-	// SweepAboveEnd deletes unlisted objects even if they can still be committed.
-	SweepAboveEnd = false
-	// IgnoreMarks uses a store that has marks of another cluster.
-	IgnoreMarks = false
-	// IgnoreStop goes on although the metadata may be behind the store.
-	IgnoreStop = false
-	// LeadAfterRecovery lets a log lead after a recovery before it has looked for newer objects.
-	LeadAfterRecovery = false
-	// NoEarlierChain adopts no objects of an earlier leader than the pointer's.
-	NoEarlierChain = false
-	// SilentWithoutMarks lets a stopped cluster write no marks once its copy has deleted those that they share.
-	SilentWithoutMarks = false
-)
-
-// Balancing.
-const (
-	// RunningMovesIgnored: a replica that is leaving still counts on its source.
-	RunningMovesIgnored = false
-	// BalanceThrashes: automatic balance neither waits nor lets partitions rest.
-	BalanceThrashes = false
-	// RatesForgotten: a rate is only that since the last report.
-	RatesForgotten = false
-	// MovesIgnoreRacks: moves may reduce a partition's racks.
-	MovesIgnoreRacks = false
-	// TopicsNotSpread: balance does not prefer the move that spreads its topic.
-	TopicsNotSpread = false
-	// AbsenceNotSummed: the time for which a node was fenced is forgotten as soon as it is unfenced.
-	AbsenceNotSummed = false
-	// RepairStorm: everything is repaired although many nodes are down.
-	RepairStorm = false
-	// BalanceWhileDegraded: automatic balance runs while nodes are down or have just returned.
-	BalanceWhileDegraded = false
-	// TargetMayFill: a move's target needs no room.
-	TargetMayFill = false
-	// LeaderlessMoved: a drain reassigns partitions without a leader.
-	LeaderlessMoved = false
-	// CancelInSync: a move is cancelled although its new replica is in sync.
-	CancelInSync = false
-	// StuckMovesStay: moves that cannot end are never cancelled.
-	StuckMovesStay = false
-	// RepairWaitsForBalance: a repair does not cancel the moves of balance.
-	RepairWaitsForBalance = false
-	// MovesUnlimited: a directory may have any number of moves under way.
-	MovesUnlimited = false
-	// LimitIgnoresProducers: the limit on copying is not raised by the produce rate of the moving partitions.
-	LimitIgnoresProducers = false
-	// SilentNodeIsTarget: a node that has not reported gets replicas.
-	SilentNodeIsTarget = false
-	// MovesWithoutEpoch: moves are applied whatever has happened to the partition since they were planned.
-	MovesWithoutEpoch = false
-	// ObstaclesUnnamed: what cannot move is not reported.
-	ObstaclesUnnamed = false
-	// DeadBytesCountAsUsed: dropped replicas count on their source until the file system has freed them.
-	DeadBytesCountAsUsed = false
-	// UploadedCountsAsUsed: segments that are in tiered storage too count as used space.
-	UploadedCountsAsUsed = false
-	// WavesUnlimited: moves for rates alone may copy any amount.
-	WavesUnlimited = false
-	// PauseLooksStuck: a pause counts as time without progress.
-	PauseLooksStuck = false
-	// ProgressByLowestLag: a move makes progress only when it lacks fewer bytes than ever, not counting uploaded ones.
-	ProgressByLowestLag = false
-	// MovesObeyThrottles: Kafka's throttles slow the controller's moves too.
-	MovesObeyThrottles = false
-	// MirrorsUncounted: what a mirror appends is not part of a partition's rate.
-	MirrorsUncounted = false
-	// FileSystemCountedTwice: each data directory counts as a file system.
-	FileSystemCountedTwice = false
-	// RetriesUnlimited: a move that fails again and again begins anew at once.
-	RetriesUnlimited = false
-	// RacksStayLost: only a balance restores the racks that a repair has given up.
-	RacksStayLost = false
-	// MovesOutliveReason: a move goes on after its reason has ended, and to a node in maintenance.
-	MovesOutliveReason = false
-	// RepairOwnsReassignment: a repair makes an operator's reassignment its own, and may cancel all of it.
-	RepairOwnsReassignment = false
-	// StalledReplicasStay: a replica on a live node is never repaired.
-	StalledReplicasStay = false
-)
-
-// The checks of produced batches.
-const (
-	// AppendWhenChecked: a request whose check ends first overtakes an earlier one of its connection.
-	AppendWhenChecked = false
 )
 
 // Planned hand-overs.
@@ -401,18 +212,6 @@ const (
 	HandOverAtOnce = false
 	// AckWithoutHeir: a leader that is about to hand over acknowledges acks=1 for records that its successor lacks.
 	AckWithoutHeir = false
-)
-
-// Overload and short outages.
-const (
-	// AppendWithoutCredit: a leader appends all that a connection sends with acks=all, however slow its followers are.
-	AppendWithoutCredit = false
-	// TimeOutInQueue: a request with acks=all times out although the replicas are storing the records ahead of it.
-	TimeOutInQueue = false
-	// FenceForCommonStall: a hanging flush fences its broker although the disks of the other brokers stall too.
-	FenceForCommonStall = false
-	// CountSilenceAlone: a voter that hears no majority counts that time against the sessions of the brokers.
-	CountSilenceAlone = false
 )
 
 // Healing in the broker.
@@ -425,12 +224,4 @@ const (
 	RebuildUnverified = false
 	// RebuildInSync: a replica gives up its records while it may still be elected.
 	RebuildInSync = false
-)
-
-// Authorization.
-const (
-	// TrustedSessions: the partitions that a fetch session remembers are not asked about again.
-	TrustedSessions = false
-	// LastingRights: a connection remembers what its client may do for as long as it lasts.
-	LastingRights = false
 )

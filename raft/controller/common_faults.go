@@ -3,7 +3,6 @@ package controller
 import (
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -62,7 +61,7 @@ func (c *Core) stallsAlone(now time.Duration, m *raft.Image, id int32, age time.
 			stalled++
 		}
 	}
-	return stalled == 0 || healthy > stalled || healthy > 0 && age > stallPatience || disabledrules.FenceForCommonStall
+	return stalled == 0 || healthy > stalled || healthy > 0 && age > stallPatience
 }
 
 // SetVoters tells the Core the node ids of the voters, and its own. Without them it counts all silence of brokers.
@@ -76,5 +75,5 @@ func (c *Core) isDeaf(now time.Duration) bool {
 			heard++
 		}
 	}
-	return len(c.voters) > 0 && 2*heard <= len(c.voters) && !disabledrules.CountSilenceAlone
+	return len(c.voters) > 0 && 2*heard <= len(c.voters)
 }

@@ -255,7 +255,7 @@ func (c *Core) sessions(now time.Duration, m *raft.Image, epoch uint64) (out []D
 		case o.beat.Failed:
 			sick = "it cannot write to its data directory, get metadata or reach its followers; its log says which"
 		case o.beat.FlushAge > c.c.Session && (b.Fenced || !stallFenced && c.stallsAlone(now, m, b.ID, o.beat.FlushAge)):
-			stallFenced = stallFenced || !b.Fenced && !disabledrules.FenceForCommonStall
+			stallFenced = stallFenced || !b.Fenced
 			sick = fmt.Sprintf("a flush has been unfinished for %v", o.beat.FlushAge)
 		}
 		switch {

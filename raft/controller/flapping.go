@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -43,7 +42,7 @@ func (a *absences) forgotten(now time.Duration) bool { return !a.away && now-a.b
 // delay returns the time from a return until leaderships follow. It doubles with each drop after the first.
 func (a *absences) delay(c *Config) time.Duration {
 	d := c.PreferAfter
-	for n := 1; n < a.drops && d < c.PreferAfterMax && !disabledrules.FixedReturn; n++ {
+	for n := 1; n < a.drops && d < c.PreferAfterMax; n++ {
 		d = min(2*d, c.PreferAfterMax)
 	}
 	return d

@@ -8,8 +8,9 @@ trap 'rm -rf "$work"' EXIT
 
 mapfile -t files < <(sed -n 's|^+++ b/||p' "$patch")
 (cd "$root" && cp --parents "${files[@]}" "$work")
-# Inside of a repository, git would skip the patch's paths.
-GIT_DIR=$work/none git -C "$work" apply "$patch" || { echo "$patch does not fit these files any more: update it" >&2; exit 1; }
+# Inside of a repository, git would skip the patch's paths. Without --unidiff-zero, a change near the first line must stay there.
+GIT_DIR=$work/none git -C "$work" apply --unidiff-zero "$patch" ||
+  { echo "$patch does not fit these files any more: docs/internals/testing.md says how to refit it" >&2; exit 1; }
 replaced=$(for file in "${files[@]}"; do echo "\"$root/$file\": \"$work/$file\""; done | paste -sd,)
 echo "{\"Replace\": {$replaced}}" >"$work/overlay.json"
 GOFLAGS="${GOFLAGS:-} -overlay=$work/overlay.json" "$@"

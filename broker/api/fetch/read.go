@@ -9,7 +9,6 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/engine"
-	"millrace/internal/disabledrules"
 )
 
 // missesMax is the number of partitions whose next batch does not fit into the rest of a response, after which the
@@ -205,7 +204,7 @@ func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) 
 // terms change. Requests that claim to come from a broker are refused, because brokers do not replicate with Fetch.
 func (r *fetchRequest) forbidden(p *visit) bool {
 	switch {
-	case r.terms.access.Rules == nil, disabledrules.TrustedSessions && r.session != nil && !r.full:
+	case r.terms.access.Rules == nil:
 		return false
 	case r.terms.follower:
 		return true

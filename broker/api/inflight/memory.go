@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 )
 
 const (
@@ -121,7 +120,6 @@ func (m *Memory) After(k Key, h *batch.Header, code int16, part Replica, now tim
 // explainGap returns a retriable error if the producer may still have the batches that the log lacks before h.
 func (m *Memory) explainGap(k Key, h *batch.Header, part Replica, now time.Time) int16 {
 	switch r, ok := m.runs[k]; {
-	case disabledrules.GapAfterRefusal:
 	case ok && r.endsBefore(h):
 		return m.extend(k, r, h)
 	case now.Before(m.fullUntil):
@@ -140,7 +138,7 @@ func (m *Memory) mayBeTruncated(k Key, part Replica) bool {
 	epoch, leads := part.LeaderEpoch()
 	others, _ := part.Followers()
 	last, known := m.excused[k]
-	if epoch < elections || leads && len(others) == 0 || last == epoch || !known && len(m.excused) >= entriesMax || disabledrules.GapAfterTruncation {
+	if epoch < elections || leads && len(others) == 0 || last == epoch || !known && len(m.excused) >= entriesMax {
 		return false
 	}
 	if m.excused == nil {

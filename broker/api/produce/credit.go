@@ -6,7 +6,6 @@ import (
 
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/protocol/wire"
-	"millrace/internal/disabledrules"
 )
 
 const (
@@ -56,7 +55,7 @@ func (c *credit) repay(bytes int64, acknowledged bool) {
 // regulateCredit pauses the connection while its credit has no room for another request. One request always fits.
 func (c *Client) regulateCredit(least int64) {
 	k := &c.credit
-	c.setPause(&k.paused, k.used > 0 && k.used+k.newest > least+k.earned && !disabledrules.AppendWithoutCredit)
+	c.setPause(&k.paused, k.used > 0 && k.used+k.newest > least+k.earned)
 }
 
 // beginTimeout begins the timeout of a charged request that is about to append, so that no wait before the append counts.

@@ -16,7 +16,6 @@ import (
 	"millrace/broker/request/view"
 	"millrace/broker/security/quota"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 	"millrace/netpoll"
 )
 
@@ -238,10 +237,8 @@ func (p *produceRequest) settled(later func(ready func())) bool {
 
 // park pauses the connection until resume.
 func (p *produceRequest) park() {
-	if !disabledrules.PassParked {
-		p.parked = true
-		p.conn.Pause()
-	}
+	p.parked = true
+	p.conn.Pause()
 }
 
 // resume ends the wait of the request. Any goroutine may call it.

@@ -9,7 +9,6 @@ import (
 	"millrace/broker/coordinator/group/record"
 	"millrace/broker/coordinator/group/share"
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -97,7 +96,7 @@ func (s *Machine) copyTopic(c *SourceOffsets) CopyOutcome {
 	if c.TopicID != s.cfg.TopicID(c.Topic) || len(c.Group) > stringBytesMax {
 		return Copied
 	}
-	if m := s.moveOf(c.Group, c.Topic); m != nil && !disabledrules.CopyOverwritesCommits {
+	if m := s.moveOf(c.Group, c.Topic); m != nil {
 		return s.compareWithMove(c, m)
 	}
 	t := s.mirrored[c.Group][c.Topic]

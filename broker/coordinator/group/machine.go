@@ -7,7 +7,6 @@ import (
 
 	"millrace/broker/coordinator/group/record"
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -81,9 +80,6 @@ func (s *Machine) Replay(rec Record, now time.Time) error {
 	if rec.Value == nil {
 		delete(s.groups, groupID)
 		s.replayed.note(s.replayed.classic, groupID, nil)
-		if disabledrules.OffsetsGoWithTheGroup {
-			delete(s.offsets.byGroup, groupID)
-		}
 		return nil
 	}
 	r, err := decodeGroupValue(rec.Value)

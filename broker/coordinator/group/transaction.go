@@ -8,7 +8,6 @@ import (
 	"millrace/broker/coordinator/group/consumer"
 	"millrace/broker/coordinator/group/record"
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -48,11 +47,11 @@ func (s *Machine) EndTransaction(now time.Time, token any, m Marker) Effects {
 	last, known := s.pending.ended[m.ProducerID]
 	open := s.pending.open[m.ProducerID]
 	switch {
-	case known && m.CoordinatorEpoch < last.coordinatorEpoch && !disabledrules.AnyOffsetsCoordinator:
+	case known && m.CoordinatorEpoch < last.coordinatorEpoch:
 		r.ErrorCode = errcode.TransactionCoordinatorFenced
 	case open != nil && m.Epoch < open.Epoch:
 		r.ErrorCode = errcode.InvalidProducerEpoch
-	case open != nil && (!m.before(open.Transaction) || disabledrules.AnyOffsetsCoordinator):
+	case open != nil && !m.before(open.Transaction):
 		s.write(Record{
 			Producer: &coordinator.Producer{ID: m.ProducerID, Epoch: m.MarkerEpoch},
 			End:      &coordinator.End{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch},

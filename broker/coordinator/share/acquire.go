@@ -1,10 +1,6 @@
 package share
 
-import (
-	"time"
-
-	"millrace/internal/disabledrules"
-)
+import "time"
 
 // Batch is a batch of the log, with its first and last offset.
 type Batch struct {
@@ -156,7 +152,7 @@ func (p *Partition) Release(member string) {
 func (p *Partition) unlock(chosen func(*run) bool) {
 	changed := false
 	for i := range p.runs {
-		if r := &p.runs[i]; r.state == Acquired && (r.write == 0 || disabledrules.LockEndsInWrite) && chosen(r) {
+		if r := &p.runs[i]; r.state == Acquired && r.write == 0 && chosen(r) {
 			p.free(r)
 			changed = true
 		}

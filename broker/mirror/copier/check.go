@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/broker/mirror/link"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -43,7 +42,7 @@ func (c *Copier) ask(ctx context.Context, l *lane) (pause time.Duration) {
 			if q.end = p.probe; q.end < 0 {
 				q.end = p.log.AppendedEnd()
 			}
-			if q.epoch = c.sourceEpochAt(p, q.end-1); !p.epochless() && (q.epoch != noEpoch && !disabledrules.NoEpochCheck || p.probe >= 0) {
+			if q.epoch = c.sourceEpochAt(p, q.end-1); !p.epochless() && (q.epoch != noEpoch || p.probe >= 0) {
 				epochs = append(epochs, q)
 			} else {
 				p.checked = true
@@ -80,9 +79,6 @@ func (c *Copier) sourceEpochAt(p *part, offset int64) int32 {
 	rp := c.Image().TopicByID(p.key.topic).Partition(p.index)
 	if rp == nil || offset < p.log.LogStartOffset() {
 		return noEpoch
-	}
-	if notes := rp.Mirror.Notes; disabledrules.AnyNote && len(notes) > 0 {
-		return notes[len(notes)-1].SourceEpoch
 	}
 	epoch, _ := rp.Mirror.SourceEpochAt(p.log.EpochAt(offset), offset)
 	return epoch

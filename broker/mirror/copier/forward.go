@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -255,8 +254,6 @@ func (c *Copier) settleFlights(p *part) {
 			return false
 		}
 		switch copied := f.next() <= p.log.AppendedEnd(); {
-		case disabledrules.AckBeforeCopy:
-			f.done(*f.taken)
 		case slices.Contains(f.copiedAt, f.taken.BaseOffset), copied && f.unbroken && p.confirmed > f.asked:
 			if acked, err := p.replica.WaitFor(f.next(), f, 0); acked || err != nil {
 				f.Acked(0, err, false)

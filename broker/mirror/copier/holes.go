@@ -10,7 +10,6 @@ import (
 	"millrace/broker/mirror/ledger"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -45,16 +44,10 @@ func inheritHoles(log *engine.Log, statements []ledger.Verified) holes {
 			verified = max(verified, min(v.Offset, epochEnd))
 		}
 	}
-	if disabledrules.ForgetHoles {
-		verified = end
-	}
 	return holes{scanned: verified, inherited: end, seen: end, saved: verified, shown: math.MaxInt64}
 }
 
 func (h *holes) add(from, to int64, sourceEpoch int32) {
-	if disabledrules.AnyHole {
-		return
-	}
 	if h.end == 0 {
 		h.first, h.sourceEpoch = from, sourceEpoch
 	} else if sourceEpoch != h.sourceEpoch {

@@ -11,7 +11,6 @@ import (
 	"millrace/broker/mirror/legacy"
 	"millrace/engine"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -48,7 +47,7 @@ func parse(b []byte, end int64, checked, epoch int32) (r run) {
 			r.damage = fmt.Errorf("the source's batch at offset %d is damaged: %w", end, err)
 			break
 		}
-		if r.newer = h.LeaderEpoch > checked && !disabledrules.NoEpochCheck; r.newer {
+		if r.newer = h.LeaderEpoch > checked; r.newer {
 			break
 		}
 		batch.SetLeaderEpoch(rest, epoch)
@@ -128,12 +127,8 @@ func (c *Copier) admit(ctx context.Context, w *wanted, at time.Time) bool {
 	cut := w.meta.Cut
 	begins := empty && (w.end <= w.meta.Begin || cut != nil && cut.Anew && w.end == cut.Offset) // any offset may be the first
 	c.mu.Unlock()
-	if len(w.result.RecordBatches) == 0 && hw > w.end && (hw == start || disabledrules.EmptyIsHole) {
+	if len(w.result.RecordBatches) == 0 && hw > w.end && hw == start {
 		*r = w.parse(batch.BuildEmpty(hw-1, hw, noEpoch)) // nothing below is wanted, and the log must end there
-	}
-	if disabledrules.LossByHighWatermark && hw < w.end {
-		c.stop(ctx, w.part, raft.MirrorFault{Kind: raft.MirrorSourceLost, From: hw, To: w.end})
-		return false
 	}
 	if begins || len(r.headers) == 0 {
 		return true

@@ -6,7 +6,6 @@ import (
 
 	"millrace/broker/protocol/errcode"
 	"millrace/engine/batch"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,9 +29,6 @@ func (p *part) wantsEnd() bool {
 }
 
 func (p *part) sawEnd(attempt uint64, end int64) {
-	if disabledrules.SwitchAtHighWatermark {
-		end = p.sourceEnd
-	}
 	if p.topic.State == raft.MirrorClosing && p.topic.Attempt == attempt {
 		p.closing.known, p.closing.end = true, end
 		p.doubt()
@@ -48,7 +44,6 @@ func (c *Copier) closeStep(p *part) (n raft.MirrorNote, due bool) {
 	if end := p.log.AppendedEnd(); !p.closing.frozen {
 		result := raft.MirrorSwitch{Offset: end, End: end, SourceEpoch: p.leaderEpoch}
 		switch {
-		case p.topic.Forced && disabledrules.ReuseLostOffsets:
 		case p.topic.Forced:
 			c.failFlights(p)
 			result.Offset = max(end, p.sourceEnd, p.meta.SourceEnd) + ForcedGap
@@ -58,12 +53,12 @@ func (c *Copier) closeStep(p *part) (n raft.MirrorNote, due bool) {
 			return n, false
 		case !p.heard || p.log.LogStartOffset() < min(startOf(p), end):
 			return n, false // a tombstone below the source's log start may be missing here, so the records before it must be gone
-		case p.openTransactions() > 0 && !disabledrules.SwitchInTransaction:
+		case p.openTransactions() > 0:
 			return n, false
 		}
 		p.closing.frozen, p.closing.result = true, result
 	}
-	if p.replica.HighWatermark() < p.closing.result.End && !disabledrules.SwitchBeforeCommit {
+	if p.replica.HighWatermark() < p.closing.result.End {
 		return n, false
 	}
 	n = p.note()

@@ -10,7 +10,6 @@ import (
 	"millrace/broker/coordinator/group"
 	"millrace/broker/mirror/link"
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -54,7 +53,7 @@ func (c *Copier) Admit(ctx context.Context, id string) int16 {
 			topics = m.MirroredTopics(id)
 		}
 	})
-	if code != errcode.None || occupied || id == "" || disabledrules.NoWaitForSource {
+	if code != errcode.None || occupied || id == "" {
 		return code
 	}
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
@@ -169,9 +168,6 @@ func (sc *scope) anyCopying(topics []string) bool {
 // Refresh implements coordinatorapi.Sources.
 func (c *Copier) Refresh(ctx context.Context, groups []kmsg.OffsetFetchRequestGroup) []int16 {
 	codes := make([]int16, len(groups))
-	if disabledrules.NoWaitForSource {
-		return codes
-	}
 	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
 	refusals := map[string]int16{}

@@ -15,7 +15,6 @@ import (
 	"millrace/broker/mirror/link"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/request/topicname"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -95,7 +94,7 @@ func limit(img *raft.Image, o *group.SourceOffsets) {
 		if p == nil || p.Mirror == nil {
 			continue
 		}
-		if most, ok := p.OffsetLimit(); ok && at.Offset > most && !disabledrules.UnlimitedOffsets {
+		if most, ok := p.OffsetLimit(); ok && at.Offset > most {
 			at.Offset, at.Lowered = most, at.Offset-most
 		}
 		kept = append(kept, at)

@@ -3,8 +3,6 @@ package admission
 import (
 	"sync/atomic"
 	"time"
-
-	"millrace/internal/disabledrules"
 )
 
 const (
@@ -194,7 +192,7 @@ func (f *Flow) Settle() {
 }
 
 func (f *Flow) endTurn() {
-	if f.taken > 0 && !disabledrules.TurnsNeverEnd {
+	if f.taken > 0 {
 		f.queue.granted[f.rank].Add(-f.taken)
 	}
 	f.taken, f.credit = 0, 0

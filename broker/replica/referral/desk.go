@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 	"millrace/raft/controller"
 )
@@ -140,7 +139,7 @@ const (
 // lifetime only, because a leader that is cut off too would send it straight back.
 func (d *Desk) AtEnd(c Client, img *raft.Image, t *raft.Topic, index int32, offset int64) Verdict {
 	p := t.Partition(index)
-	if p == nil || p.Leader == raft.NoLeader || !d.Active() || disabledrules.WaitAtTheEnd {
+	if p == nil || p.Leader == raft.NoLeader || !d.Active() {
 		return Wait
 	}
 	leads, at := p.Leader == d.self, place{t.ID, index}
@@ -166,7 +165,7 @@ func (d *Desk) AtEnd(c Client, img *raft.Image, t *raft.Topic, index int32, offs
 // Leader returns the Successor of a partition and a leader epoch, if a Metadata response to a client should name them. The
 // epoch is never above the true one, because clients would then ignore the truth: it rises only if the fencing is certain.
 func (d *Desk) Leader(c Client, img *raft.Image, t *raft.Topic, index int32) (leader, epoch int32, referred bool) {
-	if leader = d.Successor(img, t, index); leader == raft.NoBroker || c.Connection == nil || disabledrules.KeepClients {
+	if leader = d.Successor(img, t, index); leader == raft.NoBroker || c.Connection == nil {
 		return leader, 0, false
 	}
 	epoch = t.Partition(index).LeaderEpoch

@@ -3,8 +3,6 @@ package replication
 import (
 	"sync"
 	"time"
-
-	"millrace/internal/disabledrules"
 )
 
 // throttle is a token bucket for the rate that throttled replicas share (KIP-73): all listed ones that this broker
@@ -49,9 +47,6 @@ func (n *Node) limit(kafka, copies *throttle, p Partition, follower int32, bytes
 		wait = holdDelay
 	case rate > 0:
 		wait = copies.spend(float64(rate), bytes, now)
-	}
-	if disabledrules.MovesObeyThrottles {
-		wait = max(wait, kafka.take(p, bytes, now))
 	}
 	return wait
 }

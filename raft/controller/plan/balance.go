@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -117,7 +116,7 @@ func (r *round) trigger(groups []*group) {
 		mem.unevenSince = r.Now
 	}
 	mem.uneven, mem.stalled = uneven, mem.stalled && uneven
-	mem.active = mem.active || uneven && (r.Now-mem.unevenSince >= r.Policy.Delay || disabledrules.BalanceThrashes)
+	mem.active = mem.active || uneven && r.Now-mem.unevenSince >= r.Policy.Delay
 }
 
 // calm reports whether automatic balance may run: the controller has its averages, and all nodes with replicas have been up
@@ -129,13 +128,13 @@ func (r *round) calm() bool {
 	restless := func(n *node) bool {
 		return (n.holds > 0 || n.live) && (!n.live || n.maintenance || r.Now-r.mem.nodes[n.ID].since < r.Policy.settled())
 	}
-	return r.Policy.Mode == Full && r.Now-r.mem.began >= r.Policy.Window() && (!slices.ContainsFunc(r.nodes, restless) || disabledrules.BalanceWhileDegraded)
+	return r.Policy.Mode == Full && r.Now-r.mem.began >= r.Policy.Window() && !slices.ContainsFunc(r.nodes, restless)
 }
 
 // silent reports whether a live node has not answered, so that the goals would be wrong. A command waits for it only briefly.
 func (r *round) silent() bool {
 	return slices.ContainsFunc(r.nodes, (*node).silent) &&
-		(!r.mem.asked || r.Now-r.mem.askedAt < r.Policy.absence()/10) && !disabledrules.SilentNodeIsTarget
+		(!r.mem.asked || r.Now-r.mem.askedAt < r.Policy.absence()/10)
 }
 
 // improving reports whether moves of relief, racks or balance are running.
@@ -146,9 +145,6 @@ func (r *round) improving() bool {
 // rests reports whether balance must leave a partition alone, because the planner or an operator has moved it. A command yields only
 // to a later reassignment.
 func (r *round) rests(p *part) bool {
-	if disabledrules.BalanceThrashes {
-		return false
-	}
 	changed, byOperator := r.mem.manual[p.key()]
 	if r.mem.asked {
 		return byOperator && changed > r.mem.askedAt
@@ -327,11 +323,10 @@ func (r *round) consider(g *group, pair *pair, p *part, at int, action Action, b
 		o.to = to.dir
 	case action == Reassign:
 		o.to = to.node.best(p, share, nil)
-		if gap := float64(r.spread(p, from.node) - r.spread(p, to.node) - 1); !disabledrules.TopicsNotSpread {
-			o.value *= 1 + spreadWeight*gap/(math.Abs(gap)+2)
-		}
+		gap := float64(r.spread(p, from.node) - r.spread(p, to.node) - 1)
+		o.value *= 1 + spreadWeight*gap/(math.Abs(gap)+2)
 	}
-	if o.to != nil && o.value > best.value && (!o.byRate || r.affordable(p)) {
+	if o.to != nil && o.value > best.value && (!o.byRate || p.cost <= r.allowance) {
 		*best = o
 	}
 }
@@ -370,10 +365,6 @@ func (r *round) allow() {
 	for _, c := range r.mem.charges {
 		r.allowance -= c.bytes
 	}
-}
-
-func (r *round) affordable(p *part) bool {
-	return p.cost <= r.allowance || disabledrules.WavesUnlimited
 }
 
 // nameUneven notes the bins that stay further from a goal than part of it.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -35,11 +34,8 @@ func (r *round) review(p *part, v Move, copying []slot, repairs bool) []slot {
 
 // unwanted returns one of some new replicas that is no longer wanted, and the old one that stays instead. why is empty if there is none.
 func (r *round) unwanted(p *part, free []slot, repairs bool) (drop slot, keep int32, why string) {
-	if repairs && p.reason >= raft.MoveRacks && !disabledrules.RepairWaitsForBalance {
+	if repairs && p.reason >= raft.MoveRacks {
 		return free[0], p.Removing[0], "a repair comes first"
-	}
-	if disabledrules.MovesOutliveReason {
-		return drop, 0, ""
 	}
 	for _, id := range p.Removing {
 		n := r.byID[id]
@@ -88,7 +84,7 @@ func (r *round) stops(p *part) bool {
 
 // hopeless returns why a new replica cannot be filled, or nothing.
 func (r *round) hopeless(p *part, s slot) string {
-	if r.Policy.Paused || disabledrules.StuckMovesStay {
+	if r.Policy.Paused {
 		return ""
 	}
 	commanded := p.reason == raft.MoveDrain || r.mem.asked && p.reason >= raft.MoveRacks
@@ -109,7 +105,7 @@ func (r *round) cancel(p *part, v Move, drop slot, keep int32, why string) {
 	target := append(slices.DeleteFunc(slices.Clone(p.Target()), func(id int32) bool { return id == drop.node.ID }), keep)
 	v.Action, v.Why, v.Replicas, v.Bytes = Cancel, why, target, 0
 	v.From, v.To = []Place{{Node: keep}}, []Place{drop.dir.place()}
-	if len(p.Adding) == 1 && len(p.Removing) == 1 || disabledrules.CancelInSync || disabledrules.RepairOwnsReassignment {
+	if len(p.Adding) == 1 && len(p.Removing) == 1 {
 		v.Replicas, target = nil, original(p.Partition)
 	}
 	r.Moves, p.touched = append(r.Moves, v), true
@@ -123,7 +119,7 @@ func original(p *raft.Partition) []int32 {
 
 // reviewDiskMove sends a replica back to its directory if the planner's move to another one has lost its reason.
 func (r *round) reviewDiskMove(p *part, s slot, v Move) {
-	if why := r.obsolete(p, s.node, s.from); why != "" && s.from.open() && !r.forecast && !disabledrules.MovesOutliveReason {
+	if why := r.obsolete(p, s.node, s.from); why != "" && s.from.open() && !r.forecast {
 		v.From, v.To, v.Bytes, v.Why = v.To, v.From, 0, why
 		r.Moves, p.touched = append(r.Moves, v), true
 	}

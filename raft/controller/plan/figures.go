@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -98,7 +97,7 @@ func (m *Meter) Update(reports map[int32]*Report, now, window time.Duration) map
 	}
 	kept := 1 - passed.Seconds()/m.age.Seconds()
 	for k, r := range m.rates {
-		if m.rates[k] = (Rate{r.In * kept, r.Out * kept}); r.In+r.Out < 1 || disabledrules.RatesForgotten {
+		if m.rates[k] = (Rate{r.In * kept, r.Out * kept}); r.In+r.Out < 1 {
 			delete(m.rates, k)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -162,7 +161,7 @@ func (m *Memory) observeNodes(img *raft.Image, p Policy, now time.Duration) {
 		if !known || n.fenced != b.Fenced || n.epoch != b.Epoch {
 			n.fenced, n.epoch, n.since = b.Fenced, b.Epoch, now
 		}
-		if !n.fenced && n.down > 0 && (now-n.since >= p.settled() || img != m.seen && inAllISRs(img, id) || disabledrules.AbsenceNotSummed) {
+		if !n.fenced && n.down > 0 && (now-n.since >= p.settled() || img != m.seen && inAllISRs(img, id)) {
 			n.down = 0
 		}
 		m.nodes[id] = n
@@ -234,8 +233,6 @@ func (m *Memory) Ask(now time.Duration) {
 
 // Stop ends a balance, and makes the following rounds cancel its moves. Automatic balance then rests as a moved partition does.
 func (m *Memory) Stop(now time.Duration) {
-	if !disabledrules.MovesOutliveReason {
-		m.asked, m.active, m.stopped, m.stoppedAt, m.stopping = false, false, true, now, true
-		m.secondPassAt = 0
-	}
+	m.asked, m.active, m.stopped, m.stoppedAt, m.stopping = false, false, true, now, true
+	m.secondPassAt = 0
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -45,7 +44,7 @@ func (n *node) open() bool { return !n.Draining && !n.Cordoned }
 
 // usable reports whether the node can take a replica now.
 func (n *node) usable() bool {
-	return n.open() && n.live && !n.maintenance && (n.reported || disabledrules.SilentNodeIsTarget)
+	return n.open() && n.live && !n.maintenance && n.reported
 }
 
 // volume is a file system, which several directories of a node may share.
@@ -95,12 +94,12 @@ func (d *dir) fits(p *part, share float64) bool {
 			need += d.uploaded + d.arriving + p.cost - p.size
 		}
 	}
-	return d.open() && !d.Full && (d.Total == 0 || d.used+d.incoming+need <= d.Limit(share) || disabledrules.TargetMayFill)
+	return d.open() && !d.Full && (d.Total == 0 || d.used+d.incoming+need <= d.Limit(share))
 }
 
 // busy reports whether one more move would exceed the directory's limit of moves under way.
 func (d *dir) busy(p *part) bool {
-	return d != nil && d.flights >= flightsMin && d.flightBytes+p.flightBytes() > flightBytesMax && !disabledrules.MovesUnlimited
+	return d != nil && d.flights >= flightsMin && d.flightBytes+p.flightBytes() > flightBytesMax
 }
 
 func (d *dir) fly(p *part) {
@@ -209,7 +208,7 @@ func (p *part) inRack(rack, except int) (n int) {
 
 // keepsRacks reports whether the partition is in as many racks after the replica at index i has moved to a node.
 func (p *part) keepsRacks(i int, to *node) bool {
-	return p.inRack(to.rack, i) <= p.inRack(p.slots[i].node.rack, i) || disabledrules.MovesIgnoreRacks
+	return p.inRack(to.rack, i) <= p.inRack(p.slots[i].node.rack, i)
 }
 
 // whole reports whether all replicas are in sync, and no move is under way.
@@ -290,7 +289,7 @@ func (m *model) addNodes(in *Input, mem *Memory) {
 func (n *node) addDir(reported Dir) {
 	d := &dir{Dir: reported, node: n, volume: &volume{used: reported.Total - reported.Free, other: reported.Total - reported.Free}}
 	for _, o := range n.dirs {
-		if o.Path == d.SharesWith && !disabledrules.FileSystemCountedTwice {
+		if o.Path == d.SharesWith {
 			d.volume = o.volume
 		}
 	}
@@ -331,9 +330,6 @@ func (m *model) addReport(n *node, report *Report) {
 		for i := range reported.Replicas {
 			r := &reported.Replicas[i]
 			d, size := n.dirs[r.Dir], r.Bytes-r.Uploaded
-			if disabledrules.UploadedCountsAsUsed {
-				size = r.Bytes
-			}
 			d.stored, d.count, d.used, d.other = d.stored+r.Bytes, d.count+1, d.used-(r.Bytes-size), d.other-r.Bytes
 			d.uploaded += r.Bytes - size
 			if t == nil || int(r.Partition) >= len(t.parts) {
@@ -352,9 +348,6 @@ func (m *model) addReport(n *node, report *Report) {
 			switch at := p.at(n); {
 			case at < 0:
 				d.shedding, m.sources[p.replica(n.ID)] = true, d
-				if disabledrules.RunningMovesIgnored {
-					d.held += size
-				}
 			case r.Moving:
 				p.slots[at].dir, p.slots[at].from, p.slots[at].bytes = n.dirs[r.To], d, r.Copied
 				n.dirs[r.To].other -= r.Copied

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -134,9 +133,6 @@ var everywhere = Place{Node: raft.NoBroker}
 
 // block notes an obstacle. p may be nil.
 func (r *round) block(reason raft.MoveReason, kind Kind, at Place, p *part, why string) {
-	if disabledrules.ObstaclesUnnamed {
-		return
-	}
 	i, known := r.obstacles[obstacleKey{reason, at, why}]
 	if !known {
 		i = len(r.Obstacles)
@@ -163,9 +159,6 @@ func (r *round) mayStart(p *part, dirs ...*dir) bool {
 
 func (p *part) move(action Action, reason raft.MoveReason) Move {
 	v := Move{TopicID: p.topic.ID, Topic: p.topic.Name, Partition: p.index, Action: action, Reason: reason, PartitionEpoch: p.PartitionEpoch}
-	if disabledrules.MovesWithoutEpoch {
-		v.PartitionEpoch = -1
-	}
 	return v
 }
 
@@ -175,7 +168,7 @@ func (p *part) newSlot(d *dir) slot { return slot{node: d.node, dir: d, bytes: p
 // start plans the move that gives a partition these replicas, and counts it as done.
 func (r *round) start(p *part, action Action, reason raft.MoveReason, slots []slot) {
 	v := p.move(action, reason)
-	v.forOperator = p.Reassigning() && p.reason == raft.MoveByOperator && action == Reassign && !disabledrules.RepairOwnsReassignment
+	v.forOperator = p.Reassigning() && p.reason == raft.MoveByOperator && action == Reassign
 	stays := func(s slot, in []slot) bool {
 		return slices.ContainsFunc(in, func(o slot) bool { return o.dir == s.dir })
 	}
@@ -230,9 +223,6 @@ func (r *round) remember(p *part, v Move) {
 func (r *round) fly(p *part, from, to *dir) {
 	from.fly(p)
 	to.fly(p)
-	if disabledrules.LimitIgnoresProducers {
-		return
-	}
 	rate := r.inflow(p, to.node)
 	if r.Following[to.node.ID] += rate; from != nil && from.node != to.node {
 		r.Following[from.node.ID] += rate

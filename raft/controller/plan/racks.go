@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -33,7 +32,7 @@ func (r *round) addRack(p *part, at int, all bool) bool {
 		r.block(raft.MoveRacks, kind, everywhere, p, "they are in fewer racks than they could be"+why)
 		return false
 	}
-	owed := r.owes(p) && (all || r.Policy.Mode != Off) && !disabledrules.RacksStayLost
+	owed := r.owes(p) && (all || r.Policy.Mode != Off)
 	switch {
 	case owed && r.Policy.Paused:
 		return blocked(Held, ", and "+whyPaused)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -19,7 +18,7 @@ func (r *round) discountFreeing() {
 				continue
 			}
 			m, known := before[d.place()]
-			if known && r.Now < m.freeing && !disabledrules.DeadBytesCountAsUsed {
+			if known && r.Now < m.freeing {
 				d.other = min(d.other, m.other)
 			}
 			if m.other = d.other; d.shedding {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -126,7 +125,7 @@ func (r *round) stalled(p *part, n *node) bool {
 	if i := p.at(n); i >= 0 && p.slots[i].dir.SteppedBack && p.gap(p.slots[i]) == (gap{}) {
 		return false
 	}
-	return n.live && lags(p.Partition, n.ID) && r.stillFor(p, n) >= r.Policy.stall() && !disabledrules.StalledReplicasStay
+	return n.live && lags(p.Partition, n.ID) && r.stillFor(p, n) >= r.Policy.stall()
 }
 
 // storm reports whether so many nodes are down that they probably share a cause, and will return together. Maintenance is another cause.
@@ -138,7 +137,7 @@ func (r *round) storm(down func(*node) bool) bool {
 			wholeRack = wholeRack || n.Rack != "" && !slices.ContainsFunc(r.nodes, func(o *node) bool { return o.rack == n.rack && !down(o) })
 		}
 	}
-	return count > 1 && (count*4 > len(r.nodes) || wholeRack) && !disabledrules.RepairStorm
+	return count > 1 && (count*4 > len(r.nodes) || wholeRack)
 }
 
 // reprieve returns for how much longer a fenced node is expected back: after its maintenance, and after the return of others that

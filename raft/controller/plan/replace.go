@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -38,7 +37,7 @@ func (r *round) drain() {
 		i := slices.IndexFunc(p.slots, leaves)
 		switch {
 		case i < 0 || p.touched:
-		case p.Leader == raft.NoLeader && !disabledrules.LeaderlessMoved:
+		case p.Leader == raft.NoLeader:
 			r.block(raft.MoveDrain, Leaderless, leaving(p.slots[i]), p, whyLeaderless)
 		case r.Policy.Paused:
 			r.block(raft.MoveDrain, Held, leaving(p.slots[i]), p, whyPaused)
@@ -141,7 +140,7 @@ type choice struct {
 func (r *round) choose(p *part, have []slot, share float64) (c choice) {
 	inRack := func(n *node) (count float64) {
 		for _, s := range have {
-			if s.node.rack == n.rack && !disabledrules.MovesIgnoreRacks {
+			if s.node.rack == n.rack {
 				count++
 			}
 		}

@@ -1,10 +1,6 @@
 package plan
 
-import (
-	"math"
-
-	"millrace/internal/disabledrules"
-)
+import "math"
 
 // figure is one measure of load.
 type figure int
@@ -165,7 +161,7 @@ func (g *group) gain(from, to *bin, w *load) (gain float64, better motives) {
 		case part > 0:
 			better |= 1 << f
 		case w[f] < askedFloors[f]/16: // too little to worsen anything
-		case part < -noise && (w[f]-a > g.tolerance(from, f, farOff) || b+w[f] > g.tolerance(to, f, farOff)) && !disabledrules.BalanceThrashes:
+		case part < -noise && (w[f]-a > g.tolerance(from, f, farOff) || b+w[f] > g.tolerance(to, f, farOff)):
 			return 0, 0
 		}
 		gain += part

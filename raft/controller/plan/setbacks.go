@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -46,7 +45,7 @@ func (r *round) resting(n *node) bool {
 // delay returns the time from the last failure to the next attempt on the same targets. It doubles four times.
 func (s *setback) delay(p Policy) time.Duration {
 	switch {
-	case s.count < attemptsMax || disabledrules.RetriesUnlimited:
+	case s.count < attemptsMax:
 		return 0
 	case s.reason >= raft.MoveRelief:
 		return max(p.rest(), p.standstill())

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -85,14 +84,10 @@ func (r *round) advance(p *part, s slot, t *transfer) {
 	now, measured, received := gap{t.left, t.before.offsets}, p.origin != nil && s.dir.Path != "", false
 	if measured {
 		now, received = p.gap(s), s.mark() != t.mark && !s.dir.Full
-		if !disabledrules.ProgressByLowestLag {
-			t.mark = s.mark()
-		} else if received = t.mark == 0 || s.lacks+1 < t.mark; received {
-			t.mark = s.lacks + 1
-		}
+		t.mark = s.mark()
 		r.countGain(t, now.bytes)
 	}
-	paused := r.Policy.Paused && t.planned() && !disabledrules.PauseLooksStuck
+	paused := r.Policy.Paused && t.planned()
 	switch {
 	case paused || p.Leader == raft.NoLeader:
 		t.before, t.age, t.behind = now, 0, false

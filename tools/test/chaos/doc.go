@@ -46,7 +46,7 @@
 // In "step back", a node steps back from its slow disk, and it or another node then fails. With -racks there is also "rack loss": the
 // rack with both other replicas of some of its partitions loses its power, and within 30 seconds every partition must have a leader.
 //
-// A broker that was built with -tags broken omits the rules that are listed in MILLRACE_BROKEN
+// A broker that was built with -tags broken, through tools/dev/patched.sh, omits the rules that are listed in MILLRACE_BROKEN
 // (package disabledrules). Runs of one minute have detected these omissions: AckBeforeFlush
 // (-disks -faults "power of all"), TruncateByHighWatermark (-faults "kill all,kill in turn"), AnyEpoch (-network -faults
 // pause,isolate,mute,deafen), EarlyJoin (-network -disks -faults drain,delay,loss,throttle,kill,power,isolate),

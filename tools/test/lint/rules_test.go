@@ -65,9 +65,9 @@ var namedSwitch = regexp.MustCompile("`([A-Z][a-z][A-Za-z]*)`")
 
 // The tables of rules name their negative controls by their switches, which only package disabledrules describes.
 func TestEverySwitchThatARuleNamesIsThere(t *testing.T) {
-	switches := releasedSwitches(t)
+	switches := allSwitches(t)
 	for _, m := range matches(t, namedSwitch, manual(t)["docs/internals/replication-rules.md"]) {
-		if !namedTest.MatchString(m[0]) && switches.Lookup(m[1]) == nil {
+		if !namedTest.MatchString(m[0]) && !slices.Contains(switches, m[1]) {
 			t.Errorf("package disabledrules has no switch %s", m[1])
 		}
 	}

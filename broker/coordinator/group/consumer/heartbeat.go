@@ -7,7 +7,6 @@ import (
 	"millrace/broker/coordinator/group/record"
 	"millrace/broker/coordinator/group/topicset"
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -162,7 +161,7 @@ func (m *member) accepts(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
 		return false
 	case req.MemberEpoch == c.Epoch:
 		return true
-	case req.MemberEpoch != c.Previous || req.Topics == nil || disabledrules.ExactEpochs:
+	case req.MemberEpoch != c.Previous || req.Topics == nil:
 		return false
 	}
 	_, beyond := ownedBy(req).partitions.Split(c.Assigned.Has)

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"millrace/broker/coordinator/group/record"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -76,7 +75,7 @@ func (g *Group) next(s *Step, m *member, o owned) *record.Current {
 			return false
 		}
 		owner := g.owners[partition{topic, index}]
-		return owner == nil || owner == m || disabledrules.TakenAtOnce // owner == m: it has just revoked the partition
+		return owner == nil || owner == m // owner == m: it has just revoked the partition
 	})
 	next := &record.Current{Epoch: epoch, Previous: c.Epoch, State: record.Stable, Assigned: keep.Union(free.Assigned(epoch))}
 	if len(held) > 0 {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/internal/disabledrules"
 )
 
 // RetryPause is the time before a group repeats an action that the log has refused.
@@ -47,9 +46,6 @@ func Encode(k Key, v Value) coordinator.Record {
 
 // PutFirst moves the newest record before the records from index at on.
 func (c *Changes) PutFirst(at int) {
-	if disabledrules.MembersBeforeEpoch {
-		return
-	}
 	last := len(c.Records) - 1
 	r := c.Records[last]
 	c.Records = slices.Insert(c.Records[:last], at, r)

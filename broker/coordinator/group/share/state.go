@@ -8,7 +8,6 @@ import (
 	"millrace/broker/coordinator/group/consumer"
 	"millrace/broker/coordinator/group/record"
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 )
 
 // ByPolicy is the start offset of a partition that the group has not read yet. The leader determines the first offset
@@ -86,10 +85,9 @@ func (g *Group) SaveState(s *Step, topic record.TopicID, partition int32, next *
 		return errcode.UnknownTopicOrPartition
 	case next.Epoch != st.Epoch:
 		return errcode.FencedStateEpoch
-	case next.LeaderEpoch != st.LeaderEpoch && disabledrules.AnyShareLeader:
 	case next.LeaderEpoch != st.LeaderEpoch:
 		return errcode.FencedLeaderEpoch
-	case next.Write <= st.Write && !disabledrules.AnyShareWrite:
+	case next.Write <= st.Write:
 		return errcode.InvalidRequest
 	}
 	g.put(s, p, next)

@@ -10,7 +10,6 @@ import (
 	"millrace/broker/coordinator/group/record"
 	"millrace/broker/coordinator/group/topology"
 	"millrace/broker/protocol/errcode"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -162,7 +161,7 @@ func (m *member) accepts(epoch int32, has owned) bool {
 	switch {
 	case epoch == joins || epoch == c.Epoch:
 		return true
-	case epoch != c.Previous || !has.known || disabledrules.ExactEpochs:
+	case epoch != c.Previous || !has.known:
 		return false
 	}
 	return has.within(&c.Assigned)

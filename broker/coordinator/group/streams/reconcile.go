@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"millrace/broker/coordinator/group/record"
-	"millrace/internal/disabledrules"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -105,7 +104,7 @@ func (g *Group) next(m *member, o owned) *record.StreamsCurrent {
 	} {
 		*role.keep, *role.drop = role.has.Split(role.want.Finder())
 		_, missing := role.want.Split(role.keep.Finder())
-		free, taken := missing.Split(func(t record.Task) bool { return g.holders.free(m, t, i == 0) || disabledrules.TakenAtOnce })
+		free, taken := missing.Split(func(t record.Task) bool { return g.holders.free(m, t, i == 0) })
 		*role.add, held = free, held || len(taken) > 0
 	}
 	if !drop.Empty() && !o.without(&drop) {

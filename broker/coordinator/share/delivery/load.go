@@ -9,7 +9,6 @@ import (
 	groupshare "millrace/broker/coordinator/group/share"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
-	"millrace/internal/disabledrules"
 )
 
 // loadPause is the pause before the state is asked for again.
@@ -40,10 +39,6 @@ func (q *Queue) begin(st *record.ShareState) {
 	}
 	next := *st
 	next.Start, next.Write = start, st.Write+1
-	if disabledrules.UnsavedStart {
-		q.opened(Answer{errcode.None, &next})
-		return
-	}
 	q.o.Ask(&Question{q.key, q.epoch, &next}, func(a Answer) { q.opened(Answer{a.Code, &next}) })
 }
 

@@ -9,7 +9,6 @@ import (
 	"millrace/broker/coordinator/share"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
-	"millrace/internal/disabledrules"
 )
 
 // Queue is the state of one share group in one partition that this broker leads. The group's coordinator stores the
@@ -162,10 +161,6 @@ func (q *Queue) Acknowledge(member string, all []share.Acknowledgement, done fun
 	var write int64
 	if code == errcode.None {
 		write, code = q.locks.Acknowledge(q.o.Now(), member, all)
-	}
-	if code == errcode.None && write > 0 && disabledrules.AnswerBeforeWrite {
-		q.save()
-		write = 0
 	}
 	if code == errcode.None && write > 0 {
 		q.answers = append(q.answers, answer{write, done})

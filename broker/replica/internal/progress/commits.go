@@ -1,10 +1,6 @@
 package progress
 
-import (
-	"time"
-
-	"millrace/internal/disabledrules"
-)
+import "time"
 
 // commitPatience is how long the high watermark of a leader without a lease may stand still before acks=all is refused.
 const commitPatience = time.Second
@@ -29,7 +25,7 @@ func (l *Leader) WatchCommits(hw, end, now int64, leased, cutOff bool) {
 	}
 	stuck := w.waits && now-w.since >= int64(commitPatience) || len(l.isr) < l.minISR
 	replaceable := l.any(func(f *Follower) bool { return f.standing == serving && (l.MayLead(f.id) || l.unclean) })
-	w.refuses = cutOff && stuck && replaceable && !disabledrules.WaitForFollowers
+	w.refuses = cutOff && stuck && replaceable
 }
 
 // RefusesAcksAll reports whether the leader was cut off at the last WatchCommits and committed nothing, while another replica
