@@ -75,16 +75,18 @@ func (c *handOverCluster) prepareStop(ctx context.Context) {
 func (c *handOverCluster) Image() *raft.Image { return c.meta.Image() }
 
 func (c *handOverCluster) Ask(ctx context.Context, questions map[int32]handover.Question) map[int32]handover.Answer {
-	answers, _ := calls.Each(maps.Keys(questions), func(id int32) (handover.Answer, error) { return c.askOne(ctx, id, questions[id]) })
+	answers, _ := calls.Each(maps.Keys(questions), func(id int32) (handover.Answer, error) {
+		return askInParts(questions[id], func(q handover.Question) (handover.Answer, error) { return c.ask.Call(ctx, c.meta, id, q) })
+	})
 	return answers
 }
 
-// askOne asks one broker, in several calls if there are many moves.
-func (c *handOverCluster) askOne(ctx context.Context, id int32, q handover.Question) (all handover.Answer, err error) {
+// askInParts asks one broker, in several calls if there are many moves. All but the moves is as in the last answer.
+func askInParts(q handover.Question, ask func(handover.Question) (handover.Answer, error)) (all handover.Answer, err error) {
 	for rest := q.Moves; ; {
-		n := min(len(rest), askedMax)
-		answer, err := c.ask.Call(ctx, c.meta, id, handover.Question{Moves: rest[:n]})
-		all.Moves, all.Stopping = append(all.Moves, answer.Moves...), answer.Stopping
+		n, earlier := min(len(rest), askedMax), all.Moves
+		all, err = ask(handover.Question{Moves: rest[:n]})
+		all.Moves = append(earlier, all.Moves...)
 		if rest = rest[n:]; err != nil || len(rest) == 0 {
 			return all, err
 		}
