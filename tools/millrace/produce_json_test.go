@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/internal/partitioner"
 )
 

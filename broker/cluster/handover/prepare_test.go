@@ -46,14 +46,14 @@ func TestPrepareWaitsOnlyWhileThatCanHelp(t *testing.T) {
 		respond          func(s *scripted, broker int32, q Question) (Answer, bool)
 		behind, waitsOut bool
 	}{
-		"the leader stays":      {replicas: []int32{3, 1}},
-		"a replica is added":    {replicas: []int32{2, 3, 4}},
-		"the successor lags":    {[]int32{2, 3}, all(replica.Behind), true, true},
-		"the successor stalls":  {[]int32{2, 3}, all(replica.Stalled), true, false},
-		"the leader is silent":  {[]int32{2, 3}, func(*scripted, int32, Question) (Answer, bool) { return Answer{}, false }, true, true},
-		"the leader is too old": {[]int32{2, 3}, func(_ *scripted, _ int32, q Question) (Answer, bool) { return Unprepared(q), true }, false, false},
-		"the successor stops": {[]int32{2, 3}, func(_ *scripted, broker int32, q Question) (Answer, bool) {
-			return Answer{Moves: Unprepared(q).Moves, Stopping: broker == 2}, true
+		"the leader stays":       {replicas: []int32{3, 1}},
+		"a replica is added":     {replicas: []int32{2, 3, 4}},
+		"the successor lags":     {[]int32{2, 3}, all(replica.Behind), true, true},
+		"the successor stalls":   {[]int32{2, 3}, all(replica.Stalled), true, false},
+		"the leader is silent":   {[]int32{2, 3}, func(*scripted, int32, Question) (Answer, bool) { return Answer{}, false }, true, true},
+		"the successor is ready": {[]int32{2, 3}, all(replica.Ready), false, false},
+		"the successor stops": {[]int32{2, 3}, func(_ *scripted, broker int32, _ Question) (Answer, bool) {
+			return Answer{Moves: []replica.Readiness{replica.Ready}, Stopping: broker == 2}, true
 		}, true, false},
 		"the leader is fenced meanwhile": {[]int32{2, 3}, func(s *scripted, broker int32, _ Question) (Answer, bool) {
 			if broker == 1 && s.waited > time.Second {

@@ -1,7 +1,7 @@
 package producers
 
 import (
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -33,10 +33,10 @@ func TestOnlyLeadersAndTheirInSyncFollowersAreAwaited(t *testing.T) {
 	leader := Node{ID: 1, SlowestFollower: 2, FollowerMillis: map[int32]float64{2: 3, 3: 1}}
 	follower := func(id int32) Node { return Node{ID: id, SlowestFollower: -1, OnlyFollows: true} }
 	nodes := []Node{leader, follower(2), follower(3), follower(4)}
-	if got := Awaited(nodes); !slices.Equal(got, nodes[:3]) {
+	if got := Awaited(nodes); !reflect.DeepEqual(got, nodes[:3]) {
 		t.Errorf("awaited: %+v", got)
 	}
-	if got := Awaited(nodes[1:]); !slices.Equal(got, nodes[1:]) {
+	if got := Awaited(nodes[1:]); !reflect.DeepEqual(got, nodes[1:]) {
 		t.Errorf("awaited without producers: %+v", got)
 	}
 }
