@@ -143,7 +143,7 @@ func (v *voter) planMoves(m *raft.Image) {
 	}
 	for id := range m.Brokers {
 		if m.Live(id) {
-			in.Reports[id] = &planner.Report{}
+			in.Reports[id] = &planner.Report{Dirs: []planner.Dir{{}}}
 		}
 	}
 	moves := planner.Plan(in, v.memory).Moves

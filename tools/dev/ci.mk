@@ -31,7 +31,7 @@ other-lint:
 	$(PATCHED) env $(TOOL) staticcheck -tags broken $(OTHER_TAGS) # without io_uring; make controls reuses what this compiles
 	$(PATCHED) env $(STATIC) $(GO) vet -tags broken $(OTHER_TAGS)
 	@cd tools/test/compat && if $(GO) list -deps -test ./... >/dev/null 2>&1; then \
-	  staticcheck=$$(cd ../.. && $(TOOL) -n staticcheck) && \
+	  staticcheck=$$(cd $(CURDIR) && $(TOOL) -n staticcheck) && \
 	  $(STATIC) $(GO) vet ./... && $(STATIC) $$staticcheck ./... && $(GO) vet $(CGO_CLIENTS) && $$staticcheck $(CGO_CLIENTS); \
 	  else echo "SKIPPED: tools/test/compat, because its Go modules cannot be downloaded"; fi
 	@if command -v shellcheck >/dev/null; then shellcheck .ci/run $$(git ls-files '*.sh'); else echo "SKIPPED: shellcheck is not installed"; fi

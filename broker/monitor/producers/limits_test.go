@@ -18,7 +18,7 @@ func TestNoMoreProducersAreAdvisedWhileTheClusterIsTheLimit(t *testing.T) {
 		{1200, Node{ID: 3, FlushMillis: 450, CommitMillis: 900}, "a flush takes 900 ms"},
 		{40, Node{ID: 3, FlushMillis: 150, WALBusy: 1, BytesPerFlush: 1 << 20, OnlyFollows: true}, "add producers"}, // it has stepped back
 		{80, Node{ID: 2, FlushMillis: 60, BytesPerFlush: 16 << 20, WALBusy: 1}, "The disk of node 2 writes at its full speed"},
-		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3}, "node 1 mostly waits for its follower 3"},
+		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3}, "no node stands out"},
 		{600, Node{ID: 1, FollowerShare: 0.95, SlowestFollower: 3, FollowerMillis: map[int32]float64{2: 550, 3: 580}}, "waits for the link of node 1"},
 	} {
 		s := wellTuned(FranzGo)

@@ -58,7 +58,7 @@ var layers = map[string][]string{
 	"broker/cluster/copyrate":  {"broker/config", "raft"},
 	"broker/cluster/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/cluster/membership": {"broker/replica/admission", "broker/cluster/balance", "broker/config", "broker/cluster/compare", "broker/cluster/handover", "broker/cluster/quorum", "broker/cluster/retreat", "broker/cluster/roles", "broker/cluster/slowparts", "broker/cluster/pace", "broker/replica", "broker/replica/replication", "engine", "raft"},
+	"broker/cluster/membership": {"broker/replica/admission", "broker/cluster/balance", "broker/cluster/copyrate", "broker/config", "broker/cluster/compare", "broker/cluster/handover", "broker/cluster/quorum", "broker/cluster/retreat", "broker/cluster/roles", "broker/cluster/slowparts", "broker/cluster/pace", "broker/replica", "broker/replica/replication", "engine", "raft"},
 	"broker/cluster/balance":    {"broker/config", "broker/cluster/copyrate", "broker/cluster/inventory", "broker/replica", "engine/dirs", "raft"},
 	"broker/protocol/errcode":   {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.

@@ -11,7 +11,7 @@ var (
 	rawCall = regexp.MustCompile(`(?:\bport|Port\(\))\.(?:Serve|Call)\(|calls\.Entry\{`)
 	// A private tag is two bytes, the first of which is M.
 	privateTag = regexp.MustCompile(`\b0x4d[0-9a-f]{2}\b`)
-	listedTag  = regexp.MustCompile("(?m)^\\| (0x4d[0-9a-f]{2}) \\|[^|]*\\|[^|]*\\| `([a-z/]+)` \\|")
+	listedTag  = regexp.MustCompile("(?m)^\\| (0x4d[0-9a-f]{2}) \\|[^|]*\\| `([a-z/]+)` \\|")
 )
 
 // A call that bypasses the table would escape its tests.
