@@ -81,6 +81,7 @@ type Engine struct {
 	unknownIDs  map[uint64]bool // ids of folders of unknown logs, not to be given out; not changed after Open
 	unflushed   unflushed
 	clockSteps  clockSteps
+	lowering    lowering
 }
 
 type logKey struct {

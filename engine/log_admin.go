@@ -51,7 +51,7 @@ func (l *Log) setLogStart(offset int64, purges bool) error {
 	moves := false
 	op := logOp{kind: format.RecordStartOffset, base: offset, epoch: l.leaderEpoch.Load()}
 	if from := l.logStart.Load(); offset > from {
-		purges = purges || l.lowered.Load() || l.tiered()
+		purges = purges || l.mayBeLowered(offset) || l.tiered()
 		op.trims = l.trims(offset)
 		g := l.stable.Locate(offset) // trims has judged a start at which a segment begins
 		op.purges = purges || op.trims || (g.Segment == nil || g.Base < offset) && l.deletesEarly(from, offset)

@@ -104,6 +104,7 @@ func (e *Engine) resumePurges() {
 		return
 	}
 	e.purgesNoted.Store(true)
+	e.lowering.inherited = true
 	for _, s := range e.shards {
 		s.eraser.purge.ask(nil, false)
 	}
@@ -120,7 +121,7 @@ func (p *purge) pending() bool {
 }
 
 func (e *Engine) purgesPending() bool {
-	return slices.ContainsFunc(e.shards, func(s *Shard) bool { return s.eraser.purge.pending() })
+	return e.lowering.pending() || slices.ContainsFunc(e.shards, func(s *Shard) bool { return s.eraser.purge.pending() })
 }
 
 // notePurges makes meta say whether a purge is pending. It writes nothing once the engine has failed or closes.

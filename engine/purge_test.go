@@ -25,6 +25,7 @@ func newPurgeRig(t *testing.T, kept bool, padding int, change ...func(*Options))
 	for _, l := range r.e.Logs() {
 		l.SetConfig(LogConfig{Delete: true, RetentionBytes: -1, RetentionMillis: time.Hour.Milliseconds()})
 	}
+	r.e.ApplyRetention()
 	load := 48 << 10
 	if kept {
 		load = 4 << 20
@@ -145,6 +146,7 @@ func TestRetentionAsksForNoPurge(t *testing.T) {
 		cfg.Delete = true
 		r.l.SetConfig(cfg)
 		r.l.lowered.Store(false)
+		r.e.lowering.applied.Store(r.e.lowering.asked.Load())
 		r.rest(time.Minute)
 		if must.OK(t, r.l.SetLogStart(r.start)); r.e.purgesPending() {
 			t.Errorf("by %s: a purge is pending", name)
@@ -174,5 +176,33 @@ func TestFrequentDeletionsCopyNothingAndLeaveTheWALToTheLoad(t *testing.T) {
 	zeros = r.e.shards[0].stats.zeroWrites.Bytes.Load() - zeros
 	if written := r.stats().WALBytes - before.WALBytes; p.runs < 5 || p.swaps != copies || zeros > written/4 {
 		t.Errorf("%d purges have copied %d segments, and written %d zeros beside %d bytes of commits", p.runs, p.swaps, zeros, written)
+	}
+}
+
+// The retention is lowered just before a crash, or while no process runs.
+func TestALoweredRetentionPurgesAfterARestart(t *testing.T) {
+	t.Parallel()
+	for name, told := range map[string]bool{"before the crash": true, "during the outage": false} {
+		t.Run(name, func(t *testing.T) {
+			r := newPurgeRig(t, false, 0)
+			lower := LogConfig{Delete: true, RetentionBytes: -1, RetentionMillis: 1000}
+			if told {
+				r.l.SetConfig(lower)
+			} else {
+				r.rest(50 * time.Minute)
+				r.e.ApplyRetention()
+			}
+			if r.rest(5 * time.Second); told != (r.e.meta.ErasedMillis == wal.LongAgo) {
+				t.Errorf("before the records are deleted, meta says %d", r.e.meta.ErasedMillis)
+			}
+			r.crash()
+			r.open()
+			r.l = r.e.Logs()[2]
+			r.l.SetConfig(lower)
+			r.l.SetHighWatermarkHint(r.l.AppendedEnd())
+			r.rest(time.Second)
+			r.e.ApplyRetention()
+			r.requirePurged()
+		})
 	}
 }

@@ -34,6 +34,9 @@ func (e *Engine) runRetention(quit <-chan struct{}) {
 	defer tick.Stop()
 	defer look.Stop()
 	var passed time.Duration
+	if e.lowering.inherited && e.agesEarly() {
+		passed = e.o.RetentionInterval // the first pass precedes the end of the resumed purge
+	}
 	var written int64 // at the last pass that did all that an early one does
 	for looks, fullLooks := 0, 0; ; {
 		select {
@@ -95,7 +98,7 @@ func (e *Engine) applyRetention(byAge bool) {
 			return
 		}
 	}
-	logs := e.Logs()
+	logs, lowerings := e.Logs(), e.lowering.asked.Load()
 	e.expireProducers(logs, now.UnixMilli(), trusted)
 	for _, l := range logs {
 		if e.refusal() != nil {
@@ -103,6 +106,10 @@ func (e *Engine) applyRetention(byAge bool) {
 		}
 		storeArrivals(l, now.UnixMilli())
 		e.warnOfRetention(l, l.applyRetention(now.UnixMilli(), trusted, byAge))
+	}
+	if trusted && byAge {
+		e.lowering.applied.Store(lowerings)
+		e.lowering.passed.Store(true)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 )
 
 // Some broker settings have several names, mostly for several units. As in Kafka an earlier name wins over a later one, whatever
@@ -143,4 +144,13 @@ func (sn *snapshot) precedence(s *Setting) []Synonym {
 func has(values map[string]string, name string) bool {
 	_, ok := values[name]
 	return ok
+}
+
+// StrongestRetention returns NAME=VALUE for a setting. A default retention is given under the name that wins over the other units.
+func StrongestRetention(name, text string) string {
+	i := slices.IndexFunc(retentionMsFamily, func(syn Synonym) bool { return syn.Name == name })
+	if n, err := strconv.ParseInt(text, 10, 64); i > 0 && err == nil {
+		return fmt.Sprintf("%s=%d", retentionMsFamily[0].Name, max(saturate(n, retentionMsFamily[i].Scale), -1))
+	}
+	return name + "=" + text
 }

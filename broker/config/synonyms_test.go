@@ -77,3 +77,14 @@ func TestAppendAndSubtractStartFromTheInheritedValue(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWayBackNamesTheStrongestUnitOfRetention(t *testing.T) {
+	for given, want := range map[string]string{
+		"log.retention.hours=2": "log.retention.ms=7200000", "log.retention.minutes=-1": "log.retention.ms=-1", "log.roll.hours=2": "log.roll.hours=2",
+	} {
+		name, text, _ := strings.Cut(given, "=")
+		if got := StrongestRetention(name, text); got != want {
+			t.Errorf("%s: %s, want %s", given, got, want)
+		}
+	}
+}

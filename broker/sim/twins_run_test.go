@@ -55,17 +55,6 @@ func (l loss) String() string {
 	return fmt.Sprintf("%d batches from %v before the event on", l.batches, l.age.Round(ms))
 }
 
-func (t *trial) String() (s string) { // DEBUG
-	for _, o := range t.operations {
-		d, ok := t.took[o.what]
-		if !ok {
-			d = -1
-		}
-		s += fmt.Sprintf("[%s=%.1f]", o.what, d.Seconds())
-	}
-	return fmt.Sprintf("struck %v outside %t events %d all %v one %v %s", t.struck, t.outside, t.events, t.lostAll, t.lostOne, s)
-}
-
 // The load of each partition is a batch with acks=all every loadPause, and one with acks=1 every other time. That is so often that the
 // high watermark moves during each commit of the slow disk.
 const (
@@ -74,6 +63,8 @@ const (
 	overloadedRate = 300 << 10
 	bulkPadding    = 2500
 	overloadAfter  = 5 * time.Second
+	// With a longer latency than this, the small ring of a simulated node carries little more than the usual load, and no backlog.
+	carryingLatency = 80 * ms
 )
 
 // patience is how long a run waits for operations.
@@ -161,7 +152,9 @@ func (t *trial) slowDown() {
 func (t *trial) strike() {
 	w := t.w
 	w.tracef("the second event, with the step back on: %t; %v", !w.plan.staysSlow, t.s)
-	w.after(overloadAfter, func() { t.load[0].padding, t.slow.device.rate = 0, 4*t.slow.device.rate })
+	if d := &t.slow.device; t.s.overloaded {
+		w.after(overloadAfter, func() { t.load[0].padding, d.rate, d.latency = 0, 4*d.rate, min(d.latency, carryingLatency) })
+	}
 	w.stopProducers(t.s.idle)
 	if t.s.event.strike(t); t.s.idle {
 		t.watch()

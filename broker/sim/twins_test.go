@@ -201,7 +201,6 @@ func TestStepBackNeverMakesADayWorse(t *testing.T) {
 				both := runTwins(drawScript(seeds[i]), testseed.Replaying())
 				printIfReplaying(both.on.outcome)
 				printIfReplaying(both.off.outcome)
-				t.Logf("seed %d: %v\n  on:  %v\n  off: %v", seeds[i], both.script, both.on, both.off) // DEBUG
 				if harm := both.harm(); harm != nil {
 					t.Errorf("%v:\n%s\n%s", both.script, strings.Join(harm, "\n"), testseed.Hint(t, seeds[i]))
 				}

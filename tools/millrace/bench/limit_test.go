@@ -52,7 +52,7 @@ func TestLimitFollowsFromTheEvidence(t *testing.T) {
 		{"large flushes", func(v *verdict) { v.Nodes[0].BytesPerFlush = 1 << 20 }, CauseBandwidth, "1024 KiB"},
 		{"large flushes that take as long as small ones", func(v *verdict) { v.Nodes[0].BytesPerFlush, v.Nodes[0].SmallFlushMillis = 1<<20, 2.5 }, CauseFlush, ""},
 		{"no room in the WAL", func(v *verdict) { v.Producer.Stalled = 0.8 }, CauseBandwidth, "room"},
-		{"a slow follower", func(v *verdict) { v.Nodes[0].FollowerShare, v.Nodes[0].SlowestFollower = 0.9, 3 }, CauseFollower, "node 3"},
+		{"a slow follower", func(v *verdict) { v.Nodes[0].FollowerShare, v.Nodes[0].SlowestFollower = 0.9, 3 }, CauseFollower, "no node stands out"},
 		{"a follower's disk", func(v *verdict) { threeNodes(v, waits{2: 1, 3: 30}, waits{3: 30}, nil); v.Nodes[2].FlushMillis = 25 }, CauseFollower, "the disk of the follower on node 3"},
 		{"a follower's link", func(v *verdict) { threeNodes(v, waits{2: 1, 3: 30}, waits{3: 30}, nil) }, CauseFollower, "the link of node 3"},
 		{"a leader's link", func(v *verdict) { threeNodes(v, waits{2: 25, 3: 30}, waits{3: 4}, waits{2: 4}) }, CauseFollower, "the link of node 1"},

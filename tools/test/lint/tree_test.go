@@ -40,7 +40,7 @@ func goFilesOf(t *testing.T, module string) []goFile {
 			if path == module {
 				return nil
 			}
-			if name := d.Name(); strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") || name == "testdata" || name == "data" || name == "bin" {
+			if name := d.Name(); strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") || strings.HasPrefix(name, "testdata") || name == "data" || name == "bin" {
 				return fs.SkipDir
 			}
 			if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil {

@@ -22,7 +22,7 @@ func TestVerifyNamesDifferencesAndWhatItHasNotCompared(t *testing.T) {
 			}
 		}
 	}
-	want(false, "node 1 has compared no replicas", "2 comparison(s), such as t:1: a replica is out of sync", "only log starts and the keys of compacted topics")
+	want(false, "2 comparison(s), such as t:1: a replica is out of sync", "only log starts and the keys of compacted topics")
 	v.Nodes[1].Compared.Differences = []membership.Difference{{Topic: "t", Other: 1, Text: "the log starts at 0"}}
 	want(true, "! the replicas of t:0 disagree: the log starts at 0")
 }

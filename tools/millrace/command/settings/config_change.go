@@ -200,14 +200,15 @@ func noteEffects(ctx context.Context, client *kgo.Client, w io.Writer, c *retent
 	return records
 }
 
-// wayBack returns the commands that restore the old values of some settings.
+// wayBack returns the commands that restore the old values of some settings. A broker refuses a coarse unit of retention beside a
+// finer one in its file, even if that value was in effect before.
 func wayBack(name string, level kmsg.ConfigSource, keys []string, old map[string]describedSetting) string {
 	var set, unset, commands []string
 	for _, key := range keys {
 		if s := old[key]; s.Source != level {
 			unset = append(unset, cli.Quoted(key))
 		} else if s.Value != nil {
-			set = append(set, cli.Quoted(key+"="+*s.Value))
+			set = append(set, cli.Quoted(config.StrongestRetention(key, *s.Value)))
 		}
 	}
 	if len(set) > 0 {

@@ -80,7 +80,7 @@ func Parse(content []byte, group string) (*File, error) {
 	case len(f.Rows) > 0:
 		return f, nil
 	case len(f.OtherGroups) > 0:
-		return nil, fmt.Errorf("it has no offset of the group %s, but of %s", group, f.OtherGroups[0])
+		return nil, fmt.Errorf("it has no offset of the group %s, but of %s", group, cmp.Or(f.OtherGroups[0], "a group without a name"))
 	}
 	return nil, errors.New("it has no offsets: write lines of TOPIC,PARTITION,OFFSET, or a table with the header TOPIC PARTITION FROM TO")
 }
