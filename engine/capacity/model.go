@@ -229,7 +229,7 @@ func (m *Model) End(r Request) (now time.Duration) {
 	t, took := &m.kinds[r.kind], now-r.since
 	if t.latency.Load() == 0 {
 		t.latency.Store(int64(took))
-		if r.ahead <= int64(r.bytes) { // it has met no queue
+		if r.ahead <= int64(r.bytes) && (r.kind == Others || r.bytes <= ProbeBytes) { // it has met no queue, and is no whole backlog of commits
 			t.fill.Store(max(firstFill, bytesIn(took, m.Rate())))
 		}
 	}

@@ -103,8 +103,9 @@ func (m *Model) noteDrained(k Kind, now time.Duration) {
 	}
 }
 
-// advanceProbes takes a request that is done. One commit ends a probe if it confirms the latency. Other requests need several, because
-// only the later ones show what they cost each other. mu must be held.
+// advanceProbes takes a request that is done. One commit ends a probe if it confirms the latency. A large one confirms no guess, which
+// may be its own transfer at a rate that has fallen. Other requests need several, because only the later ones show what they cost each
+// other. mu must be held.
 func (m *Model) advanceProbes(r Request, now time.Duration) {
 	t, took, known := &m.kinds[r.kind], now-r.since, m.Latency(r.kind)
 	if r.bytes <= ProbeBytes && r.since > t.began { // no backlog is left; the regulator may have counted bytes that were done already
@@ -121,7 +122,7 @@ func (m *Model) advanceProbes(r Request, now time.Duration) {
 		t.large = append(t.large, took)
 	}
 	switch {
-	case r.kind == Commits && t.probeAt > 0 && (took-m.transfer(int64(r.bytes))-known).Abs() < known/8:
+	case r.kind == Commits && t.probeAt > 0 && (!t.guessed || r.bytes <= ProbeBytes) && (took-m.transfer(int64(r.bytes))-known).Abs() < known/8:
 		m.endProbe(t, known, now)
 	case len(t.small) < samples && len(t.small)+len(t.large) < 2*samples:
 	case len(t.small) > 0:
@@ -156,7 +157,7 @@ func (m *Model) endProbe(t *traffic, latency, now time.Duration) {
 	if rate, queued := t.queued(); queued && t.recent[0].full(latency) {
 		m.rate.Store(rate)
 	}
-	t.eager.Store(t.recent[0].leavesRoom(latency))
+	t.eager.Store(latency <= before*5/4 && t.recent[0].leavesRoom(latency)) // against a longer latency, a new queue looks like room
 	gap := probeGap
 	if t.probeAt == 0 || t.guessed || max(before, latency) > min(before, latency)*3/2 {
 		gap = recheckGap

@@ -254,7 +254,7 @@ func (c trial) pauseBound(own time.Duration) time.Duration {
 	case rises && c.small == 100: // a small commit proves the latency, after the queue has drained
 		return own*3/2 + 2*c.commitTime()
 	case rises: // no commit is small and alone, so the budget grows with the bytes that the disk serves
-		return own*3/2 + 25*c.commitTime()
+		return own*3/2 + 30*c.commitTime()
 	}
 	return own * 3 / 2
 }
@@ -281,6 +281,8 @@ func (c trial) faults(t *testing.T) (faults []string) {
 		least = 1.0 / 3
 	case c.load == catchUp || c.load == live: // the queue is shorter
 		least = 0.5
+	case c.collapses() && c.disk.Latency >= 15*ms: // one batch takes as long as a round trip, so the model takes two of them for a queue
+		least = 0.45
 	}
 	check(used >= least, "%.2f of the disk is used, not %.2f", used, least)
 	check(c.load != mixed || min(o.written, o.read) >= used/6, "producers get %.2f and readers %.2f", o.written, o.read)

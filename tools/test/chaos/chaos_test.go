@@ -40,7 +40,7 @@ func build(t *testing.T, name string) string {
 	}
 	building.Lock()
 	defer building.Unlock()
-	bin := filepath.Join(programs, name)
+	bin := filepath.Join(programs, filepath.Base(name))
 	if _, err := os.Stat(bin); err == nil {
 		return bin
 	}
@@ -122,7 +122,7 @@ func TestAClusterThatIsCutApartKeepsItsPromises(t *testing.T) {
 	if err := cluster.NamespacesAvailable(); err != nil {
 		t.Skipf("SKIPPED, NO NETWORK WAS CUT: %v", err)
 	}
-	cmd := exec.CommandContext(t.Context(), build(t, "chaos"), "-network", "-bin", o.binary, "-dir", o.dir, "-duration", (o.duration / 2).String(),
+	cmd := exec.CommandContext(t.Context(), build(t, "test/chaos"), "-network", "-bin", o.binary, "-dir", o.dir, "-duration", (o.duration / 2).String(),
 		"-seed", strconv.FormatUint(o.seed, 10), "-partitions", "2", "-rate", "50", "-faults", "isolate,mute,deafen,bridge,unplug")
 	cmd.Args = append(append(cmd.Args, "--"), o.args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
