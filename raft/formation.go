@@ -116,7 +116,7 @@ func (k *clusterNode) awaitFirstNodes() error {
 		}
 		missing := k.missing(greetings)
 		if len(missing) == 0 {
-			return nil
+			return k.bindGreeted(greetings)
 		}
 		if time.Now().After(lineDue) {
 			lineDue = time.Now().Add(nextWaitLine)
@@ -129,6 +129,19 @@ func (k *clusterNode) awaitFirstNodes() error {
 		case <-time.After(probePause):
 		}
 	}
+}
+
+// bindGreeted notes the data directories of the peers that have accepted this node. Two followers may never connect again, and after a
+// restart this node would then take an empty directory for its peer's, until it has replayed the metadata.
+func (k *clusterNode) bindGreeted(greetings []greeting) error {
+	for _, g := range greetings {
+		if p := k.formation.identityOf(g.NodeID); g.err == nil && p.ReplicaID != 0 {
+			if _, _, err := k.book.check(p.ReplicaID, UUID(p.DirectoryID)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // peersToAsk returns the other first nodes, and the members of a cluster that have called this node.
