@@ -190,7 +190,7 @@ func TestAFileWithASecondNameGetsNoHoles(t *testing.T) {
 
 // problemsAfterACut truncates a log, lets another one's deletion punch the files, and returns what a check finds after a power cut.
 func problemsAfterACut(t *testing.T) []offline.Problem {
-	r := newKeptRig(t, 2)
+	r := newKeptRig(t, 2, func(o *Options) { o.Keep.purgeTime = time.Hour }) // a purge would write a new checkpoint
 	r.write(8 << 20)
 	r.minute()
 	must.Get(r.e.shards[0].checkpointer.round(^uint64(0)))

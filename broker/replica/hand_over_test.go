@@ -209,3 +209,19 @@ func TestReplacedLeaderRefusesProducersBeforeItsImageShowsIt(t *testing.T) {
 		t.Errorf("the waiting producer got %v, and the next one %v", waiting.err, err)
 	}
 }
+
+// A throttle may hold such a copy for hours, and its replica cannot be elected.
+func TestStopDoesNotWaitForAReplicaThatAMoveAdds(t *testing.T) {
+	h := newHandingOver(t, 1)
+	move := func(replicas ...int32) {
+		h.do(raft.ReassignPartitions{Partitions: []raft.Reassignment{{TopicID: h.topic, PartitionEpoch: -1, Replicas: replicas}}})
+		h.follow()
+	}
+	move(1)
+	h.produce()
+	move(1, 2)
+	h.open(1, 2).agree()
+	if plan := h.PrepareStop(true, h.clock); plan.Behind > 0 {
+		t.Errorf("%+v", plan)
+	}
+}

@@ -46,14 +46,14 @@ type succession struct {
 	awaits   bool // some follower may be awaited
 	stopping bool // the broker is about to stop, so an heir is awaited however slow it is
 	holds    bool // see HoldsAcksZero
-	// target and adding are those of a reassignment that removes this leader, else nil.
+	// target is that of a reassignment that removes this leader, else nil. adding is that of any reassignment.
 	target, adding []int32
 }
 
 // apply takes the partition's reassignment from an image.
 func (s *succession) apply(rp *raft.Partition, self int32) {
-	if s.target, s.adding = nil, nil; slices.Contains(rp.Removing, self) {
-		s.target, s.adding = rp.Target(), rp.Adding
+	if s.target, s.adding = nil, rp.Adding; slices.Contains(rp.Removing, self) {
+		s.target = rp.Target()
 	}
 }
 
@@ -191,7 +191,8 @@ type StopState struct {
 }
 
 // PrepareStop makes heirs of all followers that the metadata could elect if this broker stopped. While none of them is ready, the
-// other connected followers are heirs too, because one of them may catch up and join the ISR first. The caller repeats the call until
+// other connected followers are heirs too, because one of them may catch up and join the ISR first. That leaves out those which
+// copy the whole partition, perhaps under a throttle. The caller repeats the call until
 // the state is not Behind. late means that the followers have had the time that healthy ones need: acks=1 then stops waiting for the
 // slower ones as soon as one is ready.
 func (l *Leader) PrepareStop(late bool, hw int64, now time.Time) StopState {
@@ -200,7 +201,8 @@ func (l *Leader) PrepareStop(late bool, hw int64, now time.Time) StopState {
 	alone := !l.any(inSync)
 	successor := func(f *Follower) bool { return inSync(f) || alone && f.sound() && l.MayLead(f.id) }
 	candidate := func(f *Follower) bool { return successor(f) || f.sound() && l.InMaximalISR(f.id) }
-	connected := func(f *Follower) bool { return f.sound() && f.Replicating() }
+	copies := func(f *Follower) bool { return f.firstCopy || slices.Contains(l.succession.adding, f.id) }
+	connected := func(f *Follower) bool { return f.sound() && f.Replicating() && (successor(f) || !copies(f)) }
 	readyInSync := func(f *Follower) bool { return inSync(f) && l.ready(f, hw) }
 	complete := func(f *Follower) bool { return l.ready(f, hw) || l.has(f, hw) >= l.succession.weakEnd }
 	settled := late && l.any(readyInSync)
