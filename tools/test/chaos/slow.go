@@ -214,7 +214,7 @@ func (w *witness) administer(ctx context.Context, done error, change func(contex
 
 func (w *witness) checkBurst(ctx context.Context, target *load.Target, bytes int, limit func(node int, limited bool) error) error {
 	name := target.Topics[0]
-	before, err := inSync(ctx, w.admin, name)
+	before, err := inSync(ctx, w.admin, append(w.o.topicNames(), name)...)
 	if err != nil {
 		return err
 	}
@@ -245,9 +245,14 @@ func (w *witness) checkBurst(ctx context.Context, target *load.Target, bytes int
 	w.o.log.Info("burst", "leader", p.Leader, "slow_follower", follower, "sent", burst.Sent, "acknowledged", burst.Acked, "stored", stored,
 		"repeated_requests", burst.Repeated, "took", ended.Sub(began).Round(time.Millisecond), "in_sync", whole.Round(time.Millisecond))
 	excuse := ""
-	if _, returned := leaderChanges(before, after); returned > 0 {
+	if _, returned := leaderChanges(kadm.TopicDetails{name: before[name]}, after); returned > 0 {
 		excuse = "the leadership has returned to a node that an earlier fault had struck"
 	}
+	before.EachPartition(func(was kadm.PartitionDetail) {
+		if whole > wholeWithin && !slices.Equal(was.Replicas, after[was.Topic].Partitions[was.Partition].Replicas) {
+			excuse = "the balancer has moved replicas meanwhile, which had to catch up too"
+		}
+	})
 	w.judge(&w.bursts, w.lateness(), excuse, burstHarm(burst, stored, whole))
 	return nil
 }
