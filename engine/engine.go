@@ -63,7 +63,7 @@ type Engine struct {
 	lowDisk      atomic.Bool  // less than 1/lowShare of it is free
 	device       device
 	reclaimers   reclaimers
-	purgesNoted  atomic.Bool // what notePurges has found last
+	purges       purges
 	hasTiered    atomic.Bool // a log has had a run; see SetTier
 
 	started     atomic.Bool
@@ -81,7 +81,6 @@ type Engine struct {
 	unknownIDs  map[uint64]bool // ids of folders of unknown logs, not to be given out; not changed after Open
 	unflushed   unflushed
 	clockSteps  clockSteps
-	lowering    lowering
 }
 
 type logKey struct {

@@ -172,7 +172,7 @@ func (l *Log) SetConfig(c LogConfig) {
 	was := l.cfg.Swap(&c)
 	if was != &unset && (tighter(was.RetentionBytes, c.RetentionBytes) != was.RetentionBytes || tighter(was.RetentionMillis, c.RetentionMillis) != was.RetentionMillis) {
 		l.lowered.Store(true)
-		l.e.lowering.asked.Add(1)
+		l.e.purges.lowering.asked.Add(1)
 	}
 	l.stable.SetIndexInterval(indexInterval(&c))
 	if u := &l.e.unflushed; c.FlushMessages > 1 || was.FlushMessages > 1 || l.named.Load() || !u.known.Load() {

@@ -24,9 +24,9 @@ const awayError = 15 * time.Minute
 // ran shows in segments that the last process would have deleted with it.
 func (l *Log) mayBeLowered(start int64) bool {
 	e, from := l.e, l.logStart.Load()
-	if l.lowered.Load() || e.lowering.passed.Load() {
+	if l.lowered.Load() || e.purges.lowering.passed.Load() {
 		return l.lowered.Load()
 	}
 	lastPass, cfg := e.opened.Add(-e.report.Away-awayError-e.o.RetentionInterval), l.config()
-	return e.lowering.inherited || l.retainedFrom(lastPass.UnixMilli(), cfg.withLimits(-1, cfg.RetentionMillis, true), from, start) > from
+	return e.purges.lowering.inherited || l.retainedFrom(lastPass.UnixMilli(), cfg.withLimits(-1, cfg.RetentionMillis, true), from, start) > from
 }

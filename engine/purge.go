@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/engine/disk"
@@ -48,6 +49,12 @@ type purge struct {
 	keptUpTo uint64 // the newest kept file to wipe; 0: none
 	// swaps counts the segments that the scrubber has replaced, and covered those of them that a checkpoint names.
 	swaps, covered uint64
+}
+
+// purges is what the purges of an engine's shards share.
+type purges struct {
+	noted    atomic.Bool // what notePurges has found last
+	lowering lowering
 }
 
 // purgeRun is one purge.
@@ -103,8 +110,8 @@ func (e *Engine) resumePurges() {
 	if e.meta.ErasedMillis != wal.LongAgo {
 		return
 	}
-	e.purgesNoted.Store(true)
-	e.lowering.inherited = true
+	e.purges.noted.Store(true)
+	e.purges.lowering.inherited = true
 	for _, s := range e.shards {
 		s.eraser.purge.ask(nil, false)
 	}
@@ -121,7 +128,7 @@ func (p *purge) pending() bool {
 }
 
 func (e *Engine) purgesPending() bool {
-	return e.lowering.pending() || slices.ContainsFunc(e.shards, func(s *Shard) bool { return s.eraser.purge.pending() })
+	return e.purges.lowering.pending() || slices.ContainsFunc(e.shards, func(s *Shard) bool { return s.eraser.purge.pending() })
 }
 
 // notePurges makes meta say whether a purge is pending. It writes nothing once the engine has failed or closes.
@@ -138,7 +145,7 @@ func (e *Engine) notePurges() error {
 		}
 		e.meta.ErasedMillis = m.ErasedMillis
 	}
-	e.purgesNoted.Store(pending)
+	e.purges.noted.Store(pending)
 	return nil
 }
 
@@ -156,7 +163,7 @@ func (p *purge) step() error {
 	if e.room.Load() == roomForNone || e.closing.Load() {
 		return nil
 	}
-	if e.purgesPending() != e.purgesNoted.Load() {
+	if e.purgesPending() != e.purges.noted.Load() {
 		if err := e.notePurges(); err != nil {
 			return err
 		}

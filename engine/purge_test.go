@@ -146,7 +146,7 @@ func TestRetentionAsksForNoPurge(t *testing.T) {
 		cfg.Delete = true
 		r.l.SetConfig(cfg)
 		r.l.lowered.Store(false)
-		r.e.lowering.applied.Store(r.e.lowering.asked.Load())
+		r.e.purges.lowering.applied.Store(r.e.purges.lowering.asked.Load())
 		r.rest(time.Minute)
 		if must.OK(t, r.l.SetLogStart(r.start)); r.e.purgesPending() {
 			t.Errorf("by %s: a purge is pending", name)

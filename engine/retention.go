@@ -34,7 +34,7 @@ func (e *Engine) runRetention(quit <-chan struct{}) {
 	defer tick.Stop()
 	defer look.Stop()
 	var passed time.Duration
-	if e.lowering.inherited && e.agesEarly() {
+	if e.purges.lowering.inherited && e.agesEarly() {
 		passed = e.o.RetentionInterval // the first pass precedes the end of the resumed purge
 	}
 	var written int64 // at the last pass that did all that an early one does
@@ -98,7 +98,7 @@ func (e *Engine) applyRetention(byAge bool) {
 			return
 		}
 	}
-	logs, lowerings := e.Logs(), e.lowering.asked.Load()
+	logs, lowerings := e.Logs(), e.purges.lowering.asked.Load()
 	e.expireProducers(logs, now.UnixMilli(), trusted)
 	for _, l := range logs {
 		if e.refusal() != nil {
@@ -108,8 +108,8 @@ func (e *Engine) applyRetention(byAge bool) {
 		e.warnOfRetention(l, l.applyRetention(now.UnixMilli(), trusted, byAge))
 	}
 	if trusted && byAge {
-		e.lowering.applied.Store(lowerings)
-		e.lowering.passed.Store(true)
+		e.purges.lowering.applied.Store(lowerings)
+		e.purges.lowering.passed.Store(true)
 	}
 }
 
