@@ -256,60 +256,6 @@ func TestOtherBrokersDoNotListABrokerThatStops(t *testing.T) {
 	<-stopped
 }
 
-func TestPowerCutIsToldToTheCluster(t *testing.T) {
-	t.Parallel()
-	f := testcluster.StartThree(t)
-	f.Create(1, testcluster.Configured(testcluster.TopicOn("relaxed", 3), "flush.messages", "1000"), testcluster.TopicOn("strict", 3))
-	leaders := func() [2]int32 {
-		img := f.Agree(1, 2, 3)
-		return [2]int32{img.Partition("relaxed", 0).Leader, img.Partition("strict", 0).Leader}
-	}
-	again := func(change func(r *membership.Registration)) {
-		f.StopNode(3)
-		r, err := membership.ReadRegistration(disk.OS(), f.Nodes[3].Dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		change(r)
-		if err := r.Write(disk.OS(), f.Nodes[3].Dir); err != nil {
-			t.Fatal(err)
-		}
-		f.Start(nil, 3)
-	}
-	again(func(r *membership.Registration) { r.BootID = "before the reboot" }) // a clean stop, then a reboot
-	if l := leaders(); l != [2]int32{3, 3} {
-		t.Fatalf("a clean stop cost trust: leaders %v", l)
-	}
-	again(func(r *membership.Registration) { r.CleanStop = false }) // kill -9
-	if l := leaders(); l != [2]int32{3, 3} {
-		t.Fatalf("the end of a process cost trust: leaders %v", l)
-	}
-	again(func(r *membership.Registration) {
-		r.CleanStop, r.BootID = false, "before the power cut"
-		// What counts is how the records were acknowledged, not what the topic's settings are by now.
-		_, err := f.Broker(1).Meta.Propose(testcluster.Context(t), raft.AlterConfigs{Resources: []raft.ConfigChange{
-			{Resource: raft.ConfigResource{Type: raft.ConfigTopic, Name: "relaxed"}, Set: map[string]string{"flush.messages": "1"}},
-			{Resource: raft.ConfigResource{Type: raft.ConfigTopic, Name: "strict"}, Set: map[string]string{"flush.messages": "1000"}},
-		}})
-		if err != nil {
-			t.Fatal(err)
-		}
-	})
-	if l := leaders(); l != [2]int32{raft.NoLeader, 3} {
-		t.Fatalf("after a power cut: leaders %v", l)
-	}
-
-	// Metadata says so, and an operator may decide to live with what is left.
-	f.ElectUncleanly(2, "relaxed")
-	if l := leaders(); l != [2]int32{3, 3} {
-		t.Fatalf("leaders %v", l)
-	}
-	if p := f.Broker(1).Meta.Image().Partition("relaxed", 0); p.UncleanEpoch != p.LeaderEpoch {
-		t.Errorf("the election is not recorded: %+v", p)
-	}
-	eventually.True(t, "the election among the metrics", func() bool { return f.Broker(3).Member.UncleanElections() == 1 })
-}
-
 func TestWipedNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	f := testcluster.StartThree(t)

@@ -19,6 +19,7 @@ func settingsOf(conf *config.Broker, img *raft.Image, topic string) *replica.Set
 	t := conf.Topic(img.TopicConfig(topic))
 	logs := config.EngineConfig(t)
 	logs.Internal = topicname.IsInternal(topic)
+	logs.Caching = logs.Caching && !logs.Internal && img.Level >= raft.CachingLevel
 	return &replica.Settings{
 		MaxMessageBytes:          t.MaxMessageBytes,
 		MaxRecordBytes:           t.MaxRecordBytes,

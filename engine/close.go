@@ -51,6 +51,9 @@ func (e *Engine) shutdown(ctx context.Context) error {
 			err = s.lastMark(ctx)
 		}
 	}
+	if err == nil && e.Failed() == nil {
+		e.writeUnflushed(true)
+	}
 	e.stopDrivers.Store(true)
 	for _, s := range e.shards {
 		s.kick()
@@ -72,11 +75,7 @@ func (s *Shard) drain(ctx context.Context) error {
 		if s.large.feeding != nil && !s.e.DiskFull() { // without room for its parts the batch will never be durable
 			return false
 		}
-		if s.commits.idle() && s.flushSince.Load() == 0 {
-			return true
-		}
-		s.commits.wantFlush = s.flushSince.Load() != 0
-		return false
+		return s.commits.idle()
 	})
 }
 

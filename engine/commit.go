@@ -17,11 +17,12 @@ import (
 // Shard.mu guards the fields while the commit is open; afterwards they belong to the driver. A row slot and its payload
 // range belong to the append that reserved them until it calls landed.
 type commit struct {
-	lsn   uint64
-	slab  *ring.Slab
-	start int // offset in the slab
-	mem   []byte
-	limit int // bytes that the commit may grow to
+	lsn    uint64
+	opened int64 // as in Shard.unflushedSince
+	slab   *ring.Slab
+	start  int // offset in the slab
+	mem    []byte
+	limit  int // bytes that the commit may grow to
 
 	rows       []rowRef // one for each directory row that has room; the first used ones are taken
 	used       int
@@ -45,7 +46,7 @@ type commit struct {
 // closedBit in copies means that the commit is closed and the driver waits for the last copy.
 const closedBit = int64(1) << 32
 
-// rowRef is what the driver needs of a row once its commit is written.
+// rowRef is what the driver needs of a row once its commit is flushed.
 type rowRef struct {
 	log  *Log // nil for a Mark
 	seq  uint64
@@ -161,6 +162,8 @@ func (s *Shard) openCommit(n int, isAppend bool) *commit {
 	c := s.commits.fresh()
 	c.lsn = s.commits.nextLSN
 	s.commits.nextLSN++
+	c.opened = s.e.sinceOpened()
+	s.unflushedSince.CompareAndSwap(0, c.opened)
 	c.slab, c.start = s.ring.BeginCommit()
 	c.limit = room
 	c.mem = c.slab.Bytes()[c.start:]

@@ -28,8 +28,8 @@ const (
 	// sparesMax is how many groups exist: those in flight, and as many that are done but not finished.
 	sparesMax = 2 * groupsMax
 	// groupPartsMax bounds the writes of a group, and those under way when it is submitted. The queue then has room for them, for a
-	// file's headers, for the flushes of all groups, and for a sweep.
-	groupPartsMax = (queueDepth - 2 - groupsMax - 1) / 2
+	// file's headers, and for the flushes of all groups.
+	groupPartsMax = (queueDepth - 2 - groupsMax) / 2
 )
 
 // group is a commit group: commits in one WAL file that one flush covers. Driver only.
@@ -48,7 +48,7 @@ const (
 //   - The header of a file is submitted only when the file before it is flushed, because recovery takes it for proof of that. Without
 //     it recovery finds no commit there, so its groups count as written only afterwards, and no flush has to cover two files.
 //   - Only a kept file takes writes before then, and only behind another one.
-//   - A write with RWF_DSYNC replaces the flush only if everything before it is flushed: it may reach the medium alone.
+//   - A write with RWF_DSYNC replaces only the flush of its own group: it may reach the medium alone.
 type group struct {
 	id      uint64 // identifies its operations in completions
 	commits []*commit
@@ -57,7 +57,6 @@ type group struct {
 	parts   int    // number of writes
 	run     int    // bytes of its newest commits that lie side by side in memory
 	bytes   int    // in the WAL
-	flush   bool   // must be flushed before it is done
 	dsync   bool   // its one write is durable at completion (RWF_DSYNC)
 	waited  bool   // the driver wrote it itself
 	written bool   // all writes of it and of the groups before it are complete
@@ -68,17 +67,12 @@ type group struct {
 	gated   gate.Commit
 }
 
-// flight is what a shard has submitted to its queue, and what that has left unflushed. Driver only.
+// flight is what a shard has submitted to its queue. Driver only.
 type flight struct {
 	groups  []*group // oldest first
 	groupID uint64   // of the newest group
 	mayWait bool     // the driver may write the next group itself
 	waited  bool     // the driver has written a group itself; the next Reap returns its completion
-
-	unflushed []rowRef // rows of D1 logs that are written and not flushed, oldest first
-	unswept   int64    // bytes of written commits that no flush covers, done or under way
-	sweep     sweep
-	walDirty  bool // the newest written commits are not flushed
 
 	// Memory that each Poll uses again.
 	done      []*group
@@ -89,22 +83,8 @@ type flight struct {
 	work workCount
 }
 
-// isDirty reports whether there are commits, written or being written, that no flush covers: none that is done, under
-// way, or still to come with the groups in flight.
-func (f *flight) isDirty() bool {
-	for i := len(f.groups) - 1; i >= 0; i-- {
-		switch g := f.groups[i]; {
-		case !g.flush:
-			return true
-		case !g.dsync:
-			return false
-		}
-	}
-	return f.walDirty
-}
-
 // waitsForHeader reports whether the group lies in a file whose header has not been submitted.
-func (g *group) waitsForHeader() bool { return g.file.Fresh() && len(g.commits) > 0 }
+func (g *group) waitsForHeader() bool { return g.file.Fresh() }
 
 // state returns what decides about another group.
 func (f *flight) state() (x flightState) {
@@ -125,12 +105,8 @@ func (f *flight) overlapsFiles(current *wal.File) bool {
 	return len(f.groups) > 0 && f.groups[0].file == current && current.Kept() != nil
 }
 
-// complete counts one completion for its group or for the sweep.
+// complete counts one completion for its group.
 func (s *Shard) complete(c *disk.Completion) {
-	if c.ID == s.flight.sweep.id {
-		s.flight.sweep.done, s.flight.sweep.err = true, c.Err
-		return
-	}
 	for _, g := range s.flight.groups {
 		if g.id == c.ID && g.ops > 0 {
 			g.ops--
@@ -159,18 +135,12 @@ func (s *Shard) advance() []*group {
 		g := s.flight.groups[0]
 		s.flight.groups = append(s.flight.groups[:0], s.flight.groups[1:]...)
 		g.reportTo(s, s.e.now().UnixNano())
-		if len(g.commits) > 1 || len(g.commits) == 1 && g.commits[0].appends > 0 {
+		if len(g.commits) > 1 || g.commits[0].appends > 0 {
 			s.load.gate.End(g.gated)
 		} else {
 			s.load.gate.Drop(g.gated) // no producer waits for a Mark
 		}
-		if n := len(g.commits); n > 0 {
-			s.writtenLSN.Store(g.commits[n-1].lsn)
-		}
-		s.flight.walDirty = !g.flush
-		if g.flush {
-			s.durableLSN.Store(s.writtenLSN.Load())
-		}
+		s.durableLSN.Store(g.commits[len(g.commits)-1].lsn)
 		done = append(done, g)
 	}
 	if len(done) > 0 && len(s.flight.groups) > 0 && s.flight.groups[0].waitsForHeader() {
@@ -185,7 +155,7 @@ func (s *Shard) advance() []*group {
 // reportTo counts the time of a group that is done, and gives it to the tuner if it says something about the queue's flushes.
 func (g *group) reportTo(s *Shard, now int64) {
 	s.stats.times.note(g.began, now)
-	if g.flush && !g.waited && len(g.commits) > 0 {
+	if !g.waited {
 		s.tuner.Observe(g.bytes, g.dsync, now-g.began)
 	}
 }
@@ -199,12 +169,12 @@ func (s *Shard) noteOldest() {
 	s.oldest.Store(s.flight.groups[0].since)
 }
 
-// isDone reports whether a group is written, and flushed if it must be.
+// isDone reports whether a group is written and flushed.
 func (s *Shard) isDone(g *group) bool {
 	if !g.written || g.ops > 0 {
 		return false
 	}
-	return !g.flush || g.dsync || disabledrules.NoFlush || g.cover != nil && g.cover.ops == 0
+	return g.dsync || disabledrules.NoFlush || g.cover != nil && g.cover.ops == 0
 }
 
 // flushWritten submits one flush for all groups that are written and need one.
@@ -218,7 +188,7 @@ func (s *Shard) flushWritten() {
 			break
 		}
 		g.written = true
-		if g.flush && !g.dsync && g.cover == nil {
+		if !g.dsync && g.cover == nil {
 			cover = g
 		}
 	}
@@ -226,7 +196,7 @@ func (s *Shard) flushWritten() {
 		return
 	}
 	for _, g := range s.flight.groups {
-		if g.flush && !g.dsync && g.cover == nil {
+		if !g.dsync && g.cover == nil {
 			g.cover = cover
 		}
 		if g == cover {
@@ -284,12 +254,11 @@ func (s *Shard) submitNext() {
 	}
 }
 
-// fillGroup moves closed commits to g as far as they fit into the current WAL file. It reports whether there is
-// anything to submit, which may be a flush alone. mu must be held.
+// fillGroup moves closed commits to g as far as they fit into the current WAL file. It reports whether there are
+// any. mu must be held.
 func (s *Shard) fillGroup(g *group) bool {
 	*g = group{commits: g.commits[:0]}
 	taken := 0
-	newFile := false
 	for taken < len(s.commits.closed) {
 		c := s.commits.closed[taken]
 		if c.copies.Load() != closedBit || (g.bytes > 0 && g.bytes+c.size > s.commits.share) {
@@ -299,9 +268,8 @@ func (s *Shard) fillGroup(g *group) bool {
 			if len(g.commits) > 0 {
 				break
 			}
-			newFile = true
 			overlaps := s.flight.overlapsFiles(s.wal.Current())
-			if len(s.flight.groups) > 0 && !overlaps || s.flight.walDirty || s.flight.sweep.id != 0 {
+			if len(s.flight.groups) > 0 && !overlaps {
 				// The old file still has unflushed commits; a flush of the new one would not cover them.
 				break
 			}
@@ -317,10 +285,7 @@ func (s *Shard) fillGroup(g *group) bool {
 	// Copied down instead of resliced, which would lose capacity and allocate for every commit.
 	s.commits.closed = s.commits.closed[:copy(s.commits.closed, s.commits.closed[taken:])]
 	g.file = s.wal.Current()
-	if newFile && len(g.commits) == 0 {
-		g.flush = s.flight.isDirty()
-	}
-	return len(g.commits) > 0 || g.flush
+	return len(g.commits) > 0
 }
 
 // addToGroup gives the next commit its place in the file. It returns false if the group would have too many writes. mu
@@ -339,14 +304,8 @@ func (s *Shard) addToGroup(g *group, c *commit) bool {
 	c.filePos = s.wal.Current().Place(int64(c.size))
 	s.commits.pledged -= int64(c.size)
 	s.kept.placed(c)
-	g.flush = g.flush || s.wal.Current().Kept() != nil
 	g.commits = append(g.commits, c)
 	g.bytes += c.size
-	for i := range c.used {
-		if r := &c.rows[i]; r.wait != nil || r.log == nil || !r.log.acksBeforeFlush() {
-			g.flush = true
-		}
-	}
 	return true
 }
 
@@ -360,10 +319,9 @@ func (s *Shard) queueGroup(g *group) {
 	for _, c := range g.commits {
 		c.seal(g.file, flushed)
 	}
-	clean := !s.flight.isDirty() || disabledrules.DsyncIsFlush
 	// A durable write in a kept file would count as a write under way while it waits for the journal.
 	streams := g.file.Kept() != nil && len(s.flight.groups) > 0 && g.bytes >= s.commits.further()
-	g.dsync = g.flush && !g.file.Fresh() && clean && !streams && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
+	g.dsync = !g.file.Fresh() && !streams && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
 	if disabledrules.NoFlush {
 		g.dsync = false
 	}
@@ -390,10 +348,6 @@ func (s *Shard) queueGroup(g *group) {
 		}
 	}
 	s.countGroup(g)
-	if g.ops == 0 {
-		s.flushWritten() // the group is a flush alone
-		return
-	}
 	s.submitQueue()
 }
 

@@ -13,7 +13,7 @@ func TestATrialEndsInKeptFilesToo(t *testing.T) {
 	const n = 4096 // eight comparisons
 	s, file, dsyncs := &Shard{tuner: tune.NewSync()}, wal.NewKept(nil, "", 0, &keptFile{}), 0
 	for range n {
-		g := &group{file: file, commits: []*commit{nil}, bytes: 4096, flush: true, dsync: s.tuner.WantsDsync(4096)}
+		g := &group{file: file, commits: []*commit{nil}, bytes: 4096, dsync: s.tuner.WantsDsync(4096)}
 		took := int64(500_000)
 		if g.dsync {
 			dsyncs++

@@ -20,7 +20,6 @@ type commits struct {
 	spares      []*group // groups not in use; sparesMax of them when nothing is under way
 	enough      int      // payload bytes from which on the open commit is worth a group beside those in flight
 	kickPending bool     // an append has woken the driver, which has not reached submitNext since
-	wantFlush   bool     // a deferred flush is due
 
 	wantRoom    bool // an append got ErrBusy, and roomWaiters were not called since
 	roomWaiters []func()

@@ -13,7 +13,6 @@ import (
 
 // rareSeeds has the seed that has noticed a missing rule before, where the search for it is long.
 var rareSeeds = map[*bool]uint64{
-	&disabledrules.SweepAll:              140,
 	&disabledrules.UnpinEarly:            78,
 	&disabledrules.ActivePinsItsRange:    522,
 	&disabledrules.PunchBeforeCheckpoint: 87,
@@ -44,8 +43,6 @@ func TestSimulationNoticesMissingPromises(t *testing.T) {
 		"segments not flushed":       &disabledrules.NoSegmentSync,
 		"no flush after recovery":    &disabledrules.NoRecoveryFlush,
 		"acknowledged out of order":  &disabledrules.AckOutOfOrder,
-		"DSYNC taken for a flush":    &disabledrules.DsyncIsFlush,
-		"sweep covers what follows":  &disabledrules.SweepAll,
 		"parts taken for a batch":    &disabledrules.CountParts,
 	}
 	for name, rule := range controls {
@@ -54,7 +51,6 @@ func TestSimulationNoticesMissingPromises(t *testing.T) {
 			for _, seed := range seedsFor(rule, 400) {
 				s := newSim(t, seed)
 				s.soft = true
-				s.d1 = s.d1 || disabledrules.SweepAll // there are no sweeps without
 				if what := s.runSoft(); what != "" {
 					t.Logf("seed %d: %s", seed, what)
 					return
@@ -183,5 +179,19 @@ func TestLogBeforeALaterOneStaysDropped(t *testing.T) {
 	defer s.e.Abandon()
 	if l := s.e.Log(again.TopicID, again.Partition); l != nil {
 		t.Fatalf("%s is back, with %d records", l, l.AppendedEnd())
+	}
+}
+
+func TestUnboundedCachingIsNoticed(t *testing.T) {
+	disabledrules.Disable(t, &disabledrules.CachedForEver)
+	if cachedBesideAStalledDisk(t, 200) <= time.Second {
+		t.Error("nothing was noticed")
+	}
+}
+
+func TestCachedTransactionsAreNoticed(t *testing.T) {
+	disabledrules.Disable(t, &disabledrules.TransactionsCached)
+	if len(cachedInATransaction(t)) < 3 {
+		t.Error("nothing was noticed")
 	}
 }

@@ -38,9 +38,6 @@ func (l *Log) LeaveWAL() (done func() bool) {
 		if covered {
 			return true
 		}
-		if l.s.durableLSN.Load() < newest {
-			l.s.askFlush()
-		}
 		l.askForCheckpoint()
 		return false
 	}

@@ -19,7 +19,7 @@ func TestServiceGoesOnBesideDamage(t *testing.T) {
 	hit, interrupted := 0, 0
 	eachCheckSeed(t, func(t *testing.T, seed uint64) {
 		s := newSim(t, seed)
-		s.d1, s.tight, s.scarce = false, false, false
+		s.caching, s.tight, s.scarce = false, false, false
 		rng := rand.New(rand.NewPCG(seed, 80))
 		s.open()
 		for range 5 {
@@ -97,8 +97,7 @@ func (s *sim) verifyOthers(rotten bool) (hit int) {
 	s.log("damage %v, quarantined %v, repaired %v", r.Damage, r.Quarantined, r.Repaired)
 	for _, m := range slices.Clone(s.logs) {
 		l := s.e.Log(m.id, m.partition)
-		m.settle(m.kept)
-		m.kept, m.told = 0, 0
+		m.told = 0
 		if rotten && (l == nil && r.SinceRepair || l != nil && (l.Quarantined() != "" || slices.Contains(r.Repaired, l))) {
 			hit++
 			s.forget(m)

@@ -21,19 +21,18 @@
 // Append copies one validated batch into the open commit, gives it offsets and returns at once; it never waits for the
 // device. The batch may be acknowledged to its producer when AckEnd has passed its last offset:
 //
-//   - flush.messages = 1 (the default): AckEnd is DurableEnd. The commit with the batch and all commits before it have
+//   - By default AckEnd is DurableEnd. The commit with the batch and all commits before it have
 //     been written and flushed. The batch survives a power cut.
-//   - flush.messages > 1: AckEnd is WrittenEnd. The direct write is complete; the flush follows after that many
-//     records, or after flush.ms at the latest. The batch survives the death of the process and of the kernel, but not
-//     the loss of the device's volatile cache. The directory names the logs with this setting (unflushed.go).
+//   - With LogConfig.Caching, AckEnd usually passes the batch in Append already (caching.go). The batch is flushed as soon as any
+//     other, and a crash before that loses it. The log is then in doubt at the next start (unflushed.go).
 //
 // Two groups of commits are in flight, and in kept files up to 16: later ones are written while earlier ones are flushed. They are acknowledged strictly in
-// order; the type group has the invariants. A deferred flush runs beside them (deferred_flush.go), and no append waits for it.
+// order; the type group has the invariants.
 //
-// Acknowledged batches come back after a crash with the same offsets and bytes, without holes. Batches that were not
-// acknowledged may come back, but only as a prefix of what was appended to that log. Callers that ask for them can read
+// Flushed batches come back after a crash with the same offsets and bytes, without holes. Other batches
+// may come back, but only as a prefix of what was appended to that log. Callers that ask for them can read
 // records between AckEnd and AppendedEnd (replication does). Truncate, Reset, SetLogStart, CreateLogs and DropLogs
-// return when their record is flushed, whatever flush.messages is.
+// return when their record is flushed.
 //
 // A write or flush that fails ends the service of the directory (Options.OnFailed): it is neither repeated nor trusted.
 // A full disk is not such a failure: appends get ErrDiskFull, reads go on, and appends go on when there is room again.
@@ -105,7 +104,7 @@
 //	        moveQueue.mu       the logs that wait for the mover
 //	        ProducerMemory.mu  the shares of the topics
 //	Shard.polling              Poll against release; outermost on the driver, which takes Log.mu and the locks below it
-//	unflushed.mu               held during I/O; Engine.mu, Log.endMu and Shard.mu are taken inside
+//	unflushed.mu               held during I/O; Engine.mu and Log.endMu are taken inside
 //	Engine.metaMu              held during I/O; only purge.mu is taken inside
 //	device.mu                  the demand for kept files; only the lock of segments.DeviceWrites is taken inside
 //	gate.Gate.mu, .judging     the queue and the verdicts of a device's gate; only the lock of capacity.Model is taken inside

@@ -117,7 +117,7 @@ func (e *Engine) startDriver(s *Shard) {
 	})
 }
 
-// runHousekeeping does what has a deadline: flushes, Marks and the check of the disk's room.
+// runHousekeeping does what has a deadline: Marks, the names of caching logs, and the check of the disk's room.
 func (e *Engine) runHousekeeping(quit <-chan struct{}) {
 	tick := cadence.NewTicker(housekeepingTick) // wakes a thread; what it does then has its time from Options.Now
 	defer tick.Stop()

@@ -62,13 +62,6 @@ func TestTheMoverWakesTheDriverOnlyAfterProgress(t *testing.T) {
 	if wakes() {
 		t.Error("no batch is durable, and the mover woke the driver for a queued log")
 	}
-	s.flushSince.Store(1) // batches wait for a deferred flush
-	for _, want := range []bool{true, false} {
-		if wakes() != want {
-			t.Errorf("the mover must wake the driver once for a flush: woken %v, want %v", !want, want)
-		}
-	}
-	s.flushSince.Store(0)
 	for s.e.Step() {
 	}
 	if !wakes() {

@@ -105,10 +105,6 @@ type RecoveryReport struct {
 	SameBoot bool
 	// Away is for how long no process has used the directory, within a quarter of an hour. 0: unknown.
 	Away time.Duration
-	// Unflushed are the logs that may have acknowledged records before their flush. If power was lost since, those may be missing.
-	// UnflushedKnown: the directory says which logs these are.
-	Unflushed      []*Log
-	UnflushedKnown bool
 	// SinceRepair: a repair has changed the directory, or an opening has found damage, and the cluster does not know yet
 	// (ClearRepairNote). Repaired are the logs that the repair brought back to service without what they had lost; others may be gone.
 	SinceRepair bool

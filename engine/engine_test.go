@@ -118,7 +118,7 @@ func awaitAck(t testing.TB, l *Log, end int64) {
 	deadline := time.Now().Add(eventually.Patience)
 	for l.AckEnd() < end {
 		if time.Now().After(deadline) {
-			t.Fatalf("AckEnd %d never reached %d (appended %d, written %d)", l.AckEnd(), end, l.AppendedEnd(), l.WrittenEnd())
+			t.Fatalf("AckEnd %d never reached %d (appended %d, durable %d)", l.AckEnd(), end, l.AppendedEnd(), l.DurableEnd())
 		}
 		time.Sleep(100 * time.Microsecond)
 	}

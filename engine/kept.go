@@ -135,7 +135,7 @@ func (l *Log) keepableOnDemand(n int) bool {
 		return false
 	}
 	cfg := l.config()
-	return !cfg.Compact && !cfg.Internal && !l.acksBeforeFlush()
+	return !cfg.Compact && !cfg.Internal
 }
 
 // busyRate is how many bytes of keepable batches a second make this shard busy.

@@ -337,6 +337,7 @@ func (l *Log) placeLarge(b []byte, h *batch.Header) error {
 	l.waits(h, f.size)
 	l.touched(first)
 	l.applyToHead(dst, h)
+	l.caching.flushUntil.Store(l.end) // the age of its parts does not show in that of the commits
 	l.appendedEnd.Store(l.end)
 	s.kick()
 	return nil
@@ -419,8 +420,7 @@ func (s *Shard) feedClosing(f *largeBatch) {
 	row := f.row
 	row.Pos = uint32(res.pos)
 	res.c.putRow(res.row, &row)
-	// The waiter makes the group flush, whatever flush.messages is: the WAL keeps all its files from the first part on until then.
-	res.c.rows[res.row] = rowRef{log: l, seq: row.Seq, end: row.Base + int64(row.LastDelta) + 1, msgs: f.msgs, wait: newWaiter()}
+	res.c.rows[res.row] = rowRef{log: l, seq: row.Seq, end: row.Base + int64(row.LastDelta) + 1, msgs: f.msgs}
 	res.c.features |= format.FeatureParts
 	f.last = res.c.lsn
 	l.tail.Newest().LSN = f.last // still the newest entry: the log took no other

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/engine/batch"
 	"millrace/engine/epoch"
 	"millrace/engine/format"
 	"millrace/engine/index"
@@ -31,7 +32,7 @@ type Log struct {
 	cfg      atomic.Pointer[LogConfig]
 	observer atomic.Pointer[Observer]
 	lowered  atomic.Bool // its retention was lowered, and has deleted nothing since
-	named    atomic.Bool // the file of Engine.unflushed names it
+	caching  cachingState
 
 	// mu guards the head. Shard.mu may be taken while it is held; never the other way round.
 	mu            sync.Mutex
@@ -66,8 +67,7 @@ type Log struct {
 	logStart    atomic.Int64 // first offset that may be read
 	durableFrom atomic.Int64 // the newest log start that is flushed
 	appendedEnd atomic.Int64 // every byte below is in the ring or in a segment
-	writtenEnd  atomic.Int64 // end of the records written to the WAL
-	durableEnd  atomic.Int64 // end of the records flushed there
+	durableEnd  atomic.Int64 // end of the records flushed in the WAL
 	ackEnd      atomic.Int64 // end of what may be acknowledged
 	highWater   atomic.Int64 // newest high watermark that was logged; the true one may be higher
 	adoptedHW   int64        // that of the checkpoint at the start, which replay may lower; it never changes
@@ -80,9 +80,7 @@ type Log struct {
 	queued atomic.Bool // the log is in moveQueue.queue
 	dirty  dirtyPlace
 
-	// Driver only.
-	inNotify      bool  // the log is in Shard.notify
-	unflushedMsgs int64 // records written that no flush covers, done or under way
+	inNotify bool // the log is in Shard.notify. Driver only
 
 	stable *segments.List
 	clean  compact.State
@@ -92,7 +90,7 @@ type Log struct {
 // Observer is called when the ends or the start of a log have moved.
 type Observer interface {
 	// Progress is called on the shard's driver thread, once for each log and commit, after
-	// AckEnd moved. It must not block.
+	// DurableEnd has moved. AckEnd may also move in an append, without a call. It must not block.
 	Progress(l *Log)
 	// Deleted is called after SetLogStart moved DurableStart, for retention or a request, on the calling thread. It must not block.
 	Deleted(l *Log)
@@ -115,6 +113,9 @@ type logOp struct {
 	// reopens has the committed transactions whose markers a Truncate removes. It is not stored: see commitsCutAt.
 	reopens []producer.OpenTxn
 }
+
+// unset are the settings of a log that was given none since the directory was opened.
+var unset = LogConfig{}.withDefaults()
 
 func newLog(e *Engine, s *Shard, id uint64, c format.CreatePayload) *Log {
 	l := &Log{e: e, s: s, id: id, topicID: c.TopicID, topic: c.Topic, partition: c.Partition}
@@ -165,7 +166,7 @@ func (l *Log) config() *LogConfig { return l.cfg.Load() }
 // Config returns the settings in force.
 func (l *Log) Config() LogConfig { return *l.config() }
 
-// SetConfig changes the settings. When flush.messages becomes larger than 1, acknowledgements still wait for flushes
+// SetConfig changes the settings. When Caching is turned on, acknowledgements still wait for flushes
 // until the directory has noted it, a moment later.
 func (l *Log) SetConfig(c LogConfig) {
 	c = c.withDefaults()
@@ -175,8 +176,8 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.e.purges.lowering.asked.Add(1)
 	}
 	l.stable.SetIndexInterval(indexInterval(&c))
-	if u := &l.e.unflushed; c.FlushMessages > 1 || was.FlushMessages > 1 || l.named.Load() || !u.known.Load() {
-		u.due.Store(true)
+	if c.Caching != was.Caching {
+		l.e.unflushed.due.Store(true)
 	}
 }
 
@@ -189,14 +190,10 @@ func (l *Log) DurableStart() int64 { return min(l.durableFrom.Load(), l.logStart
 // AppendedEnd is the log end offset: everything below may be read by replication.
 func (l *Log) AppendedEnd() int64 { return l.appendedEnd.Load() }
 
-// WrittenEnd is the end of what the device has taken.
-func (l *Log) WrittenEnd() int64 { return l.writtenEnd.Load() }
-
 // DurableEnd is the end of what the device has flushed.
 func (l *Log) DurableEnd() int64 { return l.durableEnd.Load() }
 
-// AckEnd is the end of what may be acknowledged: DurableEnd, or WrittenEnd for logs
-// whose flush.messages is above 1.
+// AckEnd is the end of what may be acknowledged: DurableEnd, or up to AppendedEnd in a caching log (caching.go).
 func (l *Log) AckEnd() int64 { return l.ackEnd.Load() }
 
 // HighWatermarkHint is the newest high watermark that was logged, -1 if none. After a
@@ -238,11 +235,12 @@ func (l *Log) Producers() []producer.Entry {
 	return l.producers.Entries()
 }
 
-// KnowsProducer reports whether the log remembers an idempotent producer.
-func (l *Log) KnowsProducer(id int64) bool {
+// TakesOnTrust reports whether the log would accept a batch without having the one that its producer has sent before: it does not
+// remember the producer, or may have lost that batch (SetLostEpoch).
+func (l *Log) TakesOnTrust(h *batch.Header) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers != nil && l.producers.Knows(id)
+	return l.producers == nil || !l.producers.Knows(h.ProducerID) || l.producers.SkipsLoss(h, l.lostAt())
 }
 
 // AbortedTxns returns the aborted transactions that overlap [from, to). They are complete if LocalStart has not passed from
@@ -267,24 +265,16 @@ func (l *Log) usable() error {
 	return l.e.refusal()
 }
 
-// advance moves the ends for record r, which is written, and flushed if flushed is true. It reports whether an end
-// moved that an observer may wait for. Driver only.
-func (l *Log) advance(r *rowRef, flushed bool) bool {
+// advance moves the ends for record r, which is flushed. It reports whether an end moved that an observer may wait for. Driver only.
+func (l *Log) advance(r *rowRef) bool {
 	l.endMu.Lock()
 	defer l.endMu.Unlock()
-	if r.seq < l.cutSeq || r.end < 0 {
+	if r.seq < l.cutSeq || !raise(&l.durableEnd, r.end) {
 		return false
 	}
-	moved := raise(&l.writtenEnd, r.end)
-	if flushed {
-		moved = raise(&l.durableEnd, r.end) || moved
-	}
-	if l.acksBeforeFlush() {
-		raise(&l.ackEnd, r.end)
-	} else if flushed {
-		raise(&l.ackEnd, l.durableEnd.Load())
-	}
-	return moved
+	raise(&l.ackEnd, r.end)
+	l.ackCached()
+	return true
 }
 
 // startFlushed notes that a log start is durable. A Reset may have lowered the start since.
@@ -309,7 +299,7 @@ func (l *Log) cutEnds(end int64, seq uint64) {
 	defer l.endMu.Unlock()
 	l.cutSeq = seq
 	l.appendedEnd.Store(end)
-	for _, v := range []*atomic.Int64{&l.writtenEnd, &l.durableEnd, &l.ackEnd, &l.durableFrom} {
+	for _, v := range []*atomic.Int64{&l.durableEnd, &l.caching.flushUntil, &l.ackEnd, &l.durableFrom} {
 		if v.Load() > end {
 			v.Store(end)
 		}

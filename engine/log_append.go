@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/klauspost/crc32"
@@ -8,6 +9,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/format"
 	"millrace/engine/producer"
+	"millrace/internal/disabledrules"
 )
 
 // Origin is the kind of component that has made a batch.
@@ -32,6 +34,8 @@ type AppendRequest struct {
 	// Marker identifies the transaction that a control batch ends. If the log does not need the marker, Append adds
 	// nothing and reports a duplicate with the offset of the newest record.
 	Marker *producer.Marker
+	// Flush: the batch is acknowledged only after its flush, also in a caching log.
+	Flush bool
 	// NoKick: Append need not wake the driver. The caller is the driver and calls Shard.Poll at the end of its turn, or it
 	// calls Shard.Announce then.
 	NoKick bool
@@ -52,7 +56,7 @@ type AppendResult struct {
 }
 
 // Append adds one batch at the end and gives it offsets. It never blocks on the
-// device: the batch is durable when AckEnd has passed LastOffset.
+// device: the batch may be acknowledged when AckEnd has passed LastOffset.
 func (l *Log) Append(r AppendRequest) (AppendResult, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +80,7 @@ func (l *Log) Append(r AppendRequest) (AppendResult, error) {
 	}
 	h.BaseOffset = l.end
 	h.LeaderEpoch = r.LeaderEpoch
-	if err := l.place(r.Batch, &h, r.NoKick); err != nil {
+	if err := l.place(r.Batch, &h, r.Flush, r.NoKick); err != nil {
 		return AppendResult{LogStart: l.logStart.Load()}, err
 	}
 	switch {
@@ -117,12 +121,16 @@ func (l *Log) checkProducer(h batch.Header, leaderEpoch int32, a *producer.Admis
 	if err := l.admitProducer(&h); err != nil {
 		return producer.Verdict{}, err
 	}
-	return l.producers.Check(h, leaderEpoch, a)
+	v, err := l.producers.Check(h, leaderEpoch, a)
+	if errors.Is(err, producer.ErrOutOfOrderSequence) && l.producers.SkipsLoss(&h, l.lostAt()) {
+		return v, nil
+	}
+	return v, err
 }
 
 // place reserves room for a batch whose header has its final offsets, copies it and makes it part of the head. mu must
 // be held, so that offset order is WAL order and everything below appendedEnd has been copied.
-func (l *Log) place(b []byte, h *batch.Header, noKick bool) error {
+func (l *Log) place(b []byte, h *batch.Header, flush, noKick bool) error {
 	switch {
 	case l.behindLarge:
 		return ErrBusy
@@ -137,6 +145,9 @@ func (l *Log) place(b []byte, h *batch.Header, noKick bool) error {
 	copy(dst, b)
 	batch.SetBaseOffset(dst, h.BaseOffset)
 	batch.SetLeaderEpoch(dst, h.LeaderEpoch)
+	if (flush || h.IsTransactional()) && !disabledrules.TransactionsCached {
+		l.caching.flushUntil.Store(h.NextOffset())
+	}
 	l.putBatch(&res, dst, h)
 	return nil
 }
@@ -153,26 +164,18 @@ func (l *Log) putBatch(res *reservation, b []byte, h *batch.Header) {
 	l.end = h.NextOffset()
 	res.c.rows[res.row] = rowRef{}
 	ref := &res.c.rows[res.row]
-	ref.log, ref.seq, ref.end, ref.msgs, ref.wait = l, l.seq, l.end, h.NumRecords, l.flushedAtOnce(h)
+	ref.log, ref.seq, ref.end, ref.msgs = l, l.seq, l.end, h.NumRecords
 	l.tail.Push(h.BaseOffset, l.seq, res.c.lsn, res.c.slab, res.c.start+res.pos, len(b))
 	l.waits(h, len(b))
 	l.touched(res.c.lsn)
 	l.applyToHead(b, h)
 	l.appendedEnd.Store(l.end)
+	l.noteCached()
 	if chunk := int64(l.e.o.chunkBytes); l.unmoved/chunk != (l.unmoved-int64(len(b)))/chunk {
 		l.s.moves.want(l) // once for each chunk, because the mover cannot take batches that are not flushed
 	}
 	// Last: from here on the driver may write the commit.
 	l.s.landed(res)
-}
-
-// flushedAtOnce returns a waiter for a transaction marker in a D1 log, which makes the marker's group flush. The coordinator of the
-// transaction waits for that: else a power cut could take the marker of a transaction that is complete everywhere else.
-func (l *Log) flushedAtOnce(h *batch.Header) *waiter {
-	if !h.IsControl() || !l.acksBeforeFlush() {
-		return nil
-	}
-	return newWaiter()
 }
 
 // waits counts a batch of n bytes that is in the ring and in no segment yet. mu must be held.
@@ -242,7 +245,7 @@ func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error
 			return err
 		}
 		n := h.Size()
-		if err := l.place(batches[:n], &h, noKick); err != nil {
+		if err := l.place(batches[:n], &h, false, noKick); err != nil {
 			return err
 		}
 		batches = batches[n:]

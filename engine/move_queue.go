@@ -71,12 +71,12 @@ func (q *moveQueue) step() {
 		q.requeue(queue)
 		return
 	}
-	logs, askedFlush := q.logsOfOldestSlab()
+	logs := q.logsOfOldestSlab()
 	if !q.moved(q.spread(q.mover, logs, (*mover).moveLog)) {
 		return
 	}
 	// Only with news: a driver that is short of slabs wakes the mover in turn.
-	if q.mover.runs != runs || askedFlush {
+	if q.mover.runs != runs {
 		q.s.kick() // the driver evicts and wakes appends that wait for room
 	}
 	clear(queue)
@@ -166,18 +166,15 @@ func (q *moveQueue) requeue(logs []*Log) {
 
 // logsOfOldestSlab returns the logs of the oldest busy slab when more than half of the ring is busy, or when appends wait and no
 // slab is free. By then every log has gathered as much as it can get.
-func (q *moveQueue) logsOfOldestSlab() (logs []*Log, askedFlush bool) {
+func (q *moveQueue) logsOfOldestSlab() []*Log {
 	s := q.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	oldest, dirty := s.ring.OldestBusy()
 	if oldest == nil || dirty <= s.ring.Len()/2 && !(s.commits.wantRoom && s.ring.NumFree() == 0) {
-		return nil, false
+		return nil
 	}
-	if s.flushSince.Load() != 0 && !s.commits.wantFlush {
-		s.commits.wantFlush, askedFlush = true, true // D1 batches can be moved only once they are flushed
-	}
-	return appendLogsOf(nil, oldest), askedFlush
+	return appendLogsOf(nil, oldest)
 }
 
 // moved handles the result of a move and reports success. A full disk is retried; any other error ends the service of

@@ -196,7 +196,6 @@ func (o *Options) path(parts ...string) string {
 type LogConfig struct {
 	SegmentBytes, SegmentMillis     int64
 	RetentionBytes, RetentionMillis int64
-	FlushMessages, FlushMillis      int64 // FlushMessages 1 (default): acknowledged after the flush
 	DeleteRetentionMillis           int64
 	MinCompactionLagMillis          int64
 	MaxCompactionLagMillis          int64
@@ -205,6 +204,9 @@ type LogConfig struct {
 	IndexIntervalBytes              int
 	ProducerExpirationMillis        int64
 	TimestampLogAppend              bool
+	// Caching acknowledges batches from memory while no commit has waited for CachedMillis (caching.go).
+	Caching      bool
+	CachedMillis int64
 	// HorizonGraceMillis keeps tombstones and markers beyond their delete horizon, which another cluster may have set.
 	HorizonGraceMillis int64
 	// Internal marks a log that the broker writes for its own work. It may use the disk's reserve.
@@ -224,12 +226,7 @@ func (c LogConfig) withDefaults() LogConfig {
 	if c.SegmentMillis <= 0 {
 		c.SegmentMillis = 7 * 24 * 3600 * 1000
 	}
-	if c.FlushMessages <= 0 {
-		c.FlushMessages = 1
-	}
-	if c.FlushMillis <= 0 {
-		c.FlushMillis = 1000
-	}
+	c.CachedMillis = min(c.CachedMillis, cachedMillisMax)
 	if c.IndexIntervalBytes <= 0 {
 		c.IndexIntervalBytes = 4096
 	}

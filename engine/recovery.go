@@ -254,13 +254,12 @@ func (r *recovery) finish() error {
 	}
 	s.ring.EndReplay()
 	s.durableLSN.Store(s.commits.nextLSN - 1)
-	s.writtenLSN.Store(s.commits.nextLSN - 1)
 	s.markedLSN.Store(r.floor)
 	if e.nextLogID.Load() < r.maxLogID {
 		e.nextLogID.Store(r.maxLogID)
 	}
 	for _, l := range e.logsOf(s) {
-		for _, v := range []interface{ Store(int64) }{&l.appendedEnd, &l.writtenEnd, &l.durableEnd, &l.ackEnd} {
+		for _, v := range []interface{ Store(int64) }{&l.appendedEnd, &l.durableEnd, &l.ackEnd} {
 			v.Store(l.end)
 		}
 		l.durableFrom.Store(l.logStart.Load())

@@ -156,7 +156,6 @@ func (r *recovery) apply(c *format.Commit) error {
 	}
 	// From now on the mover may take what was applied out of the ring.
 	s.durableLSN.Store(c.Head.LSN)
-	s.writtenLSN.Store(c.Head.LSN)
 	return nil
 }
 

@@ -17,7 +17,8 @@ import (
 	"millrace/internal/testkit/must"
 )
 
-// unflushedTail is a disk on which many written, unflushed and acknowledged commits were left behind, with the batches by offset, the
+// unflushedTail is a disk on which many written, unflushed and acknowledged commits were left behind, as releases before 0.9.0
+// did with flush.messages above 1. It comes with the batches by offset, the
 // end of those that were acknowledged, and the WAL files that are free.
 func unflushedTail(t *testing.T) (sim *simdisk.Disk, o Options, cfg LogConfig, want map[int64][]byte, end int64, free []string) {
 	t.Helper()
@@ -28,13 +29,15 @@ func unflushedTail(t *testing.T) (sim *simdisk.Disk, o Options, cfg LogConfig, w
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg = LogConfig{SegmentBytes: 1 << 20, IndexIntervalBytes: 4096, FlushMessages: 1 << 40, FlushMillis: 1 << 40, RetentionBytes: -1, RetentionMillis: -1}
+	cfg = LogConfig{SegmentBytes: 1 << 20, IndexIntervalBytes: 4096, RetentionBytes: -1, RetentionMillis: -1}
 	logs, err := e.CreateLogs([]LogSpec{{TopicID: TopicID{1}, Topic: "t", Config: cfg}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.noteUnflushed()
 	l, s := logs[0], e.shards[0]
+	flushed := s.durableLSN.Load()
+	sim.SetLies(simdisk.Lies{Fsync: true, Dsync: true})
+	defer sim.SetLies(simdisk.Lies{})
 	want = map[int64][]byte{}
 	raw, h := testBatch(3, string(make([]byte, 3000)), 1000)
 	for n := 0; l.AckEnd() < 150; n++ {
@@ -47,13 +50,15 @@ func unflushedTail(t *testing.T) (sim *simdisk.Disk, o Options, cfg LogConfig, w
 		} else if !errors.Is(err, ErrBusy) {
 			t.Fatal(err)
 		}
-		s.Poll()
+		for e.Step() {
+		}
+		s.durableLSN.Store(flushed) // so the next commit declares nothing more flushed
 		if _, err := s.checkpointer.stepWAL(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if s.wal.Current().Size() < 1<<20 || l.DurableEnd() > 50 {
-		t.Fatalf("the WAL file has %d bytes and the durable end is %d: this tests nothing", s.wal.Current().Size(), l.DurableEnd())
+	if s.wal.Current().Size() < 1<<20 {
+		t.Fatalf("the WAL file has %d bytes: this tests nothing", s.wal.Current().Size())
 	}
 	for _, w := range s.wal.Free() {
 		free = append(free, s.path(w.Name()))

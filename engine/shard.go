@@ -51,14 +51,13 @@ type Shard struct {
 
 	flight flight // driver only
 
-	writtenLSN atomic.Uint64 // every commit up to this one is written
 	durableLSN atomic.Uint64 // every commit up to this one is flushed
 	dataLSN    atomic.Uint64 // newest commit that holds more than a Mark
 	markedLSN  atomic.Uint64 // newest LSN that a durable commit declares flushed
 	lastCommit atomic.Int64  // when the newest group was done, unix nanoseconds
-	flushSince atomic.Int64  // since when the oldest D1 commit waits for its flush, unix nanoseconds; 0: none
-	flushLimit atomic.Int64  // shortest flush.ms among those waiting, nanoseconds
 	oldest     atomic.Int64  // when the oldest group in flight was submitted, nanoseconds since Engine.opened; 0: none
+	// The same for the opening of the oldest commit that is not flushed, which changes under mu, and for the last acknowledgement from memory.
+	unflushedSince, cachedAt atomic.Int64
 
 	tuner  tune.Sync
 	waiter tune.Wait
@@ -186,14 +185,13 @@ func (s *Shard) Poll() {
 	if done > 0 && len(s.flight.groups) == 0 {
 		s.submitNext() // what the observers have just appended
 	}
-	s.beginSweep()
 	s.reclaim()
 	s.wakeRoomWaiters()
 }
 
 // MayWait reports whether the next Poll may write a commit itself, and wait for it. Driver only.
 func (s *Shard) MayWait() bool {
-	return s.now != nil && len(s.flight.groups) == 0 && (s.e.o.driverWaits || s.waiter.Wants())
+	return s.now != nil && len(s.flight.groups) == 0 && (s.e.o.driverWaits || s.waiter.Wants()) && !s.caches()
 }
 
 // turn takes completions, submits the next group and finishes those that are done. mayWait allows the driver to write
@@ -204,11 +202,15 @@ func (s *Shard) turn(mayWait bool) (n int, ok bool) {
 	for i := range s.flight.comps {
 		s.complete(&s.flight.comps[i])
 	}
-	s.endSweep()
 	if s.e.failed.Load() != nil {
 		return 0, false
 	}
 	done := s.advance()
+	if len(done) > 0 {
+		s.mu.Lock()
+		s.noteOldestCommit()
+		s.mu.Unlock()
+	}
 	s.flight.mayWait = mayWait && s.MayWait()
 	if !s.flight.mayWait {
 		s.submitNext()
@@ -230,13 +232,6 @@ func (s *Shard) finish(g *group) {
 	s.lastCommit.Store(now)
 	records := 0
 	notify := s.flight.notify[:0]
-	if g.flush {
-		s.resetSweepCounts()
-		notify = s.rowsFlushed(notify, len(s.flight.unflushed))
-		s.flight.sweep.rows = 0
-	} else {
-		s.flight.unswept += int64(g.bytes)
-	}
 	for _, c := range g.commits {
 		data := false
 		for i := range c.used {
@@ -246,9 +241,8 @@ func (s *Shard) finish(g *group) {
 				continue
 			}
 			records += int(r.msgs)
-			notify = s.advanceLog(notify, r, g.flush)
-			if !g.flush {
-				s.keepUnflushed(r, now)
+			if r.log.advance(r) && !r.log.inNotify {
+				r.log.inNotify, notify = true, append(notify, r.log)
 			}
 			if r.wait != nil {
 				r.wait.complete(nil)
@@ -258,12 +252,10 @@ func (s *Shard) finish(g *group) {
 		if data {
 			s.dataLSN.Store(c.lsn)
 		}
-		if g.flush {
-			s.markedLSN.Store(c.flushedLSN)
-		}
+		s.markedLSN.Store(c.flushedLSN)
 	}
 	s.notifyObservers(notify)
-	if s.now != nil {
+	if s.now != nil && !s.caches() {
 		s.waiter.Observe(records, now)
 	}
 
@@ -294,17 +286,7 @@ func (s *Shard) notifyObservers(notify []*Log) {
 	s.flight.notify = notify[:0]
 }
 
-// advanceLog moves the ends of one log, and adds it to notify if its observer must be called.
-func (s *Shard) advanceLog(notify []*Log, r *rowRef, flushed bool) []*Log {
-	l := r.log
-	if !l.advance(r, flushed) || l.inNotify {
-		return notify
-	}
-	l.inNotify = true
-	return append(notify, l)
-}
-
-// housekeep runs every few ticks on a background thread. It asks for flushes and Marks that are due, and wakes the
+// housekeep runs every few ticks on a background thread. It asks for Marks that are due, and wakes the
 // driver while anything waits for room.
 func (s *Shard) housekeep(now time.Time) {
 	s.mu.Lock()
@@ -312,9 +294,6 @@ func (s *Shard) housekeep(now time.Time) {
 	s.mu.Unlock()
 	if waited {
 		s.kick() // readers unpin slabs without waking the driver
-	}
-	if since := s.flushSince.Load(); since != 0 && hasPassed(now, since, s.flushLimit.Load()) {
-		s.askFlush()
 	}
 	if s.durableLSN.Load() > s.markedLSN.Load() && s.dataLSN.Load() > s.markedLSN.Load() &&
 		hasPassed(now, s.lastCommit.Load(), int64(markDelay)) && s.mark() {

@@ -120,8 +120,8 @@ func (s *sim) checkKept() {
 	}
 	for _, sh := range s.e.shards {
 		for _, g := range sh.flight.groups {
-			if g.file.Kept() != nil && (!g.flush || g.waited) {
-				s.fatal("a group in %s: flushed %v, written by the driver %v", g.file.Name(), g.flush, g.waited)
+			if g.file.Kept() != nil && g.waited {
+				s.fatal("a group in %s was written by the driver", g.file.Name())
 			}
 		}
 		for _, r := range sh.kept.eras {

@@ -59,7 +59,7 @@ type sim struct {
 	soft    bool
 
 	maxBatch int
-	d1       bool
+	caching  bool
 	eio      bool      // a fault was injected: the directory may fail
 	badRead  bool      // a read may be about to fail
 	tight    bool      // the disk runs full now and then
@@ -152,7 +152,6 @@ type modelLog struct {
 	pending   []modelOp  // what may or may not survive, oldest first
 	epoch     int32
 	cfg       LogConfig
-	kept      int     // pending operations that a kill must not take; a power cut may
 	told      int     // pending operations that were acknowledged: without them the log must be named as one that may lack some
 	cut       *waiter // the newest truncation, reset or drop that was begun by others: nobody appends before it is done
 	committed int64   // the greatest high watermark that the log was told, as far as it was not cut
@@ -312,7 +311,7 @@ func newSim(t testing.TB, seed uint64) *sim {
 	}
 	s.cuts, s.holes = new([window.Count]int), new(int)
 	s.maxBatch = []int{300, 3000, 12000}[s.rng.IntN(3)]
-	s.d1 = s.rng.IntN(5) == 0
+	s.caching = s.rng.IntN(5) == 0
 	s.tight = s.rng.IntN(6) == 0
 	s.forger = s.rng.IntN(4) == 0
 	s.shards = seed%4 == 0
@@ -456,9 +455,6 @@ func (s *sim) cutPower() {
 	p := s.disk.RandomPolicy()
 	s.log("-- power cut %+v", p)
 	s.disk.Crash(p)
-	for _, m := range s.logs {
-		m.kept = 0
-	}
 }
 
 // crash ends the engine where it stands.
@@ -471,14 +467,6 @@ func (s *sim) crash() (killed bool) {
 	killed = s.rng.IntN(3) == 0
 	if killed {
 		s.log("-- process killed")
-		if !s.disk.PowerIsOut() {
-			// Completed writes survive the process: D1 keeps what it acknowledged, too.
-			for _, m := range s.logs {
-				if l := s.e.Log(m.id, m.partition); l != nil {
-					m.kept = m.acknowledged(l.AckEnd())
-				}
-			}
-		}
 		s.disk.Kill()
 	} else {
 		s.cutPower()
@@ -487,7 +475,7 @@ func (s *sim) crash() (killed bool) {
 		s.second = sh.flight.groups[1].commits[0].lsn
 	}
 	for _, sh := range s.e.shards {
-		s.log("-- shard %d: durable LSN %d, written %d, marked %d, d1 %v", sh.id, sh.durableLSN.Load(), sh.writtenLSN.Load(), sh.markedLSN.Load(), s.d1)
+		s.log("-- shard %d: durable LSN %d, marked %d, caching %v", sh.id, sh.durableLSN.Load(), sh.markedLSN.Load(), s.caching)
 		for _, w := range append(append(append([]*wal.File(nil), sh.wal.Full()...), sh.wal.Free()...), sh.wal.Current()) {
 			if w != nil {
 				s.log("-- %s: generation %d, commits %d to %d", w.Name(), w.Generation(), w.FirstLSN(), w.LastLSN())
@@ -844,8 +832,8 @@ func (s *sim) create() {
 		m.cfg.SegmentMillis = 1 + s.rng.Int64N(2000)
 		m.cfg.RetentionMillis = 1 + s.rng.Int64N(10_000)
 	}
-	if s.d1 {
-		m.cfg.FlushMessages, m.cfg.FlushMillis = 5, 200
+	if s.caching {
+		m.cfg.Caching, m.cfg.CachedMillis = true, 200
 	}
 	m.cfg.Compact = s.rng.IntN(3) == 0
 	m.pending = []modelOp{{kind: format.RecordCreate, record: true}}
@@ -1112,12 +1100,12 @@ func (s *sim) beginEpoch() {
 
 // relax changes whether a log acknowledges before it flushes.
 func (s *sim) relax() {
-	if !s.d1 {
+	if !s.caching {
 		return
 	}
 	if m, l := s.pick(); m != nil {
-		m.cfg.FlushMessages = 6 - m.cfg.FlushMessages
-		s.log("%s has flush.messages %d", m.name, m.cfg.FlushMessages)
+		m.cfg.Caching = !m.cfg.Caching
+		s.log("%s has write.caching %t", m.name, m.cfg.Caching)
 		l.SetConfig(m.cfg)
 	}
 }
@@ -1171,7 +1159,7 @@ func (s *sim) observe() {
 			continue
 		}
 		end := l.AckEnd()
-		if s.d1 {
+		if s.caching {
 			end = l.DurableEnd() // what a power cut must not take
 		}
 		m.settle(m.acknowledged(end))
@@ -1288,15 +1276,12 @@ func (s *sim) verify() {
 	for _, m := range append([]*modelLog(nil), s.logs...) {
 		known[logKey{m.id, m.partition}] = true
 		l := s.e.Log(m.id, m.partition)
-		m.settle(m.kept)
-		m.told -= m.kept
-		m.kept = 0
 		k, st := s.match(m, l)
 		if k < 0 {
 			s.mismatch(m, l)
 		}
-		if k < m.told && report.UnflushedKnown && !slices.Contains(report.Unflushed, l) {
-			s.fatal("%s lacks acknowledged records, and is not named: %d of %d are left", m.name, k, m.told)
+		if k < m.told && (l == nil || !l.InDoubt()) {
+			s.fatal("%s lacks acknowledged records, and is not in doubt: %d of %d are left", m.name, k, m.told)
 		}
 		m.told = 0
 		st.producer = s.producerAfter(m, l, k, st)
@@ -1307,6 +1292,7 @@ func (s *sim) verify() {
 			continue
 		}
 		l.SetConfig(m.cfg)
+		l.EndDoubt()
 		s.adopt(m)
 		if l.LeaderEpoch() > m.epoch {
 			s.fatal("%s: epoch %d, only %d was begun", m.name, l.LeaderEpoch(), m.epoch)
@@ -1314,11 +1300,6 @@ func (s *sim) verify() {
 		m.epoch++
 		s.checkProducer(m, l)
 		s.checkTransactions(m, l, st)
-	}
-	for _, l := range report.Unflushed {
-		if s.e.Log(l.TopicID(), l.Partition()) != l {
-			s.fatal("%s was dropped, and is named as one that may lack records", l)
-		}
 	}
 	for _, l := range s.e.Logs() {
 		if !known[logKey{l.TopicID(), l.Partition()}] {

@@ -50,7 +50,7 @@ func (s *Shard) stepCache() {
 	}
 }
 
-// StepClock does what has a deadline: flushes, Marks and the check of the disk's room.
+// StepClock does what has a deadline: Marks, the names of caching logs, and the check of the disk's room.
 func (e *Engine) StepClock() {
 	for _, s := range e.shards {
 		s.housekeep(e.now())

@@ -201,7 +201,7 @@ func TestASeedBeyondOneCommitKeepsItsNewestProducers(t *testing.T) {
 	noError(t, r.e.Logs()[0].ResetToSeed(seed, 0, testRun))
 	r.crash()
 	r.open()
-	if l := r.e.Logs()[0]; !l.KnowsProducer(9_999) || !l.KnowsProducer(8_500) || l.KnowsProducer(0) || seed.Producers.Len() != 10_000 {
+	if l := r.e.Logs()[0]; l.TakesOnTrust(&batch.Header{ProducerID: 9_999}) || l.TakesOnTrust(&batch.Header{ProducerID: 8_500}) || !l.TakesOnTrust(&batch.Header{ProducerID: 0}) || seed.Producers.Len() != 10_000 {
 		t.Errorf("%d producers are left", len(l.Producers()))
 	}
 }

@@ -167,24 +167,6 @@ func TestCheckpointsStayReadableWithoutTransactions(t *testing.T) {
 	mustClose(t, e)
 }
 
-// TestMarkerIsFlushedAtOnce: a transaction is complete when its markers are on disk, whatever flush.messages is.
-func TestMarkerIsFlushedAtOnce(t *testing.T) {
-	e := mustOpen(t, testOptions(t))
-	l := &txnLog{Log: mustCreate(t, e, "t", 1)[0], t: t, start: 1}
-	l.SetConfig(LogConfig{FlushMessages: 1 << 40, FlushMillis: 1 << 40})
-	e.noteUnflushed()
-	flushed := make(chan struct{}, 1)
-	l.SetObserver(observerFunc(func(l *Log) {
-		if l.DurableEnd() == 2 {
-			flushed <- struct{}{}
-		}
-	}))
-	l.write()
-	l.end(true)
-	<-flushed
-	mustClose(t, e)
-}
-
 // TestCoordinatorsBatchesAreNotCompared: the second offset commit of a transaction looks like the first one.
 func TestCoordinatorsBatchesAreNotCompared(t *testing.T) {
 	e := mustOpen(t, testOptions(t))

@@ -12,49 +12,55 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
+	"millrace/internal/disabledrules"
 )
 
 const unflushedMax = 32 << 20 // bytes of the file
 
-// unflushed is a small file that names the logs whose acknowledged records a power cut may take. Their settings do not
-// show it afterwards, because they may have changed since. A log with flush.messages above 1 waits for flushes until
-// the file names it. It stays named until its setting is 1 again and everything that it acknowledged is flushed.
+// unflushed is a small file that names the logs whose acknowledged records a crash may take. Their settings do not show that
+// afterwards, because they may have changed since. A caching log waits for flushes until the file names it. It stays named until it
+// has stopped caching or the directory is closed, and everything that it has acknowledged is flushed.
+//
+// A log that the file names when the directory is opened is in doubt, and stays named until Log.EndDoubt.
 type unflushed struct {
-	due   atomic.Bool // the file may have to change: it is not known, or a log that concerns it was given settings
+	due   atomic.Bool // the file may have to change
 	known atomic.Bool // the file exists and could be read
 
 	mu   sync.Mutex // guards logs once the engine is open, and is held while the file is written
 	logs []uint64   // the ids that the file names, in order
 }
 
-// unset are the settings of a log that was given none since the directory was opened. The file still names such a log,
-// because the caller may not have reported yet what the power cut took.
-var unset = LogConfig{}.withDefaults()
+// InDoubt reports whether the log may lack records that it has acknowledged from memory before the directory was opened.
+func (l *Log) InDoubt() bool { return l.caching.inDoubt.Load() }
 
-// readUnflushed reads the file at the end of recovery. If it is damaged, or missing although there are logs,
-// UnflushedKnown stays false.
+// EndDoubt records that the log has all records that will ever count as acknowledged: it has copied them, or they were given up.
+func (l *Log) EndDoubt() {
+	if l.caching.inDoubt.Load() {
+		l.caching.inDoubt.Store(false)
+		l.e.unflushed.due.Store(true)
+	}
+}
+
+// readUnflushed reads the file at the end of recovery. If it is damaged, all logs are in doubt.
 func (e *Engine) readUnflushed() error {
+	u := &e.unflushed
+	u.due.Store(true)
 	b, err := disk.ReadFile(e.fs, e.o.path(format.UnflushedName), unflushedMax)
 	if errors.Is(err, fs.ErrNotExist) {
-		e.report.UnflushedKnown = len(e.byID) == 0
 		return nil
 	}
 	if err == nil {
-		err = json.Unmarshal(b, &e.unflushed.logs)
+		err = json.Unmarshal(b, &u.logs)
 	} else if !errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("engine: %w", err)
 	}
-	if err != nil {
+	if u.known.Store(err == nil); err != nil {
 		e.o.Warn("%s is damaged: %v", format.UnflushedName, err)
-		e.unflushed.logs = nil
-		return nil
 	}
-	e.unflushed.known.Store(true)
-	e.report.UnflushedKnown = true
-	for _, id := range e.unflushed.logs {
-		if l := e.byID[id]; l != nil && !l.dropped {
-			l.named.Store(true)
-			e.report.Unflushed = append(e.report.Unflushed, l)
+	slices.Sort(u.logs)
+	for id, l := range e.byID {
+		if _, named := slices.BinarySearch(u.logs, id); (named || err != nil) && !disabledrules.DoubtForgotten {
+			l.caching.inDoubt.Store(true)
 		}
 	}
 	return nil
@@ -62,31 +68,32 @@ func (e *Engine) readUnflushed() error {
 
 // noteUnflushed updates the file after settings have changed. It blocks on the device.
 func (e *Engine) noteUnflushed() {
+	if e.refusal() == nil && e.unflushed.due.Load() {
+		e.writeUnflushed(false)
+	}
+}
+
+// writeUnflushed makes the file name the logs that it must. closing means that no log takes records any more.
+func (e *Engine) writeUnflushed(closing bool) {
 	u := &e.unflushed
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if e.refusal() != nil || !u.due.Swap(false) {
-		return
-	}
-	var ids []uint64
-	var relaxed []*Log
-	for _, l := range e.logsWhere(func(l *Log) bool { return l.config().FlushMessages > 1 || l.named.Load() }) {
+	u.due.Store(false)
+	ids := []uint64{}
+	var caching []*Log
+	for _, l := range e.logsWhere(func(l *Log) bool { return l.config().Caching || l.caching.named.Load() || l.InDoubt() }) {
 		switch {
-		case l.config().FlushMessages > 1:
-			relaxed = append(relaxed, l)
-		case !l.named.Load():
-			continue
-		case l.cfg.Load() == &unset:
-		case l.settle():
-			continue
-		default:
+		case l.config().Caching && !closing:
+			caching = append(caching, l)
+		case !l.endCaching():
 			u.due.Store(true)
-			l.s.askFlush()
+		case !l.InDoubt():
+			continue
 		}
 		ids = append(ids, l.id)
 	}
 	if !u.known.Load() || !slices.Equal(ids, u.logs) {
-		b, err := json.Marshal(append([]uint64{}, ids...))
+		b, err := json.Marshal(ids)
 		if err == nil {
 			err = disk.WriteFileAtomic(e.fs, e.o.path(format.UnflushedName), b)
 		}
@@ -100,21 +107,19 @@ func (e *Engine) noteUnflushed() {
 		u.known.Store(true)
 		u.logs = ids
 	}
-	for _, l := range relaxed {
-		l.named.Store(true)
+	for _, l := range caching {
+		l.caching.named.Store(true)
 	}
 }
 
-// acksBeforeFlush reports whether the log has durability class D1.
-func (l *Log) acksBeforeFlush() bool { return l.config().FlushMessages > 1 && l.named.Load() }
-
-// settle ends class D1 for a log whose flush.messages is 1, if everything that it acknowledged is flushed.
-func (l *Log) settle() bool {
+// endCaching reports whether everything that the log has acknowledged is flushed. It then acknowledges nothing from memory until it is
+// named again.
+func (l *Log) endCaching() bool {
 	l.endMu.Lock()
 	defer l.endMu.Unlock()
 	if l.durableEnd.Load() < l.ackEnd.Load() {
 		return false
 	}
-	l.named.Store(false)
+	l.caching.named.Store(false)
 	return true
 }

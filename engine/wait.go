@@ -102,8 +102,8 @@ func (e *Engine) describe() string {
 	var b strings.Builder
 	for _, s := range e.shards {
 		s.mu.Lock()
-		fmt.Fprintf(&b, "shard %d: open %v, %d closed, %d in flight, pledged %d, next LSN %d, written %d, durable %d, slabs %d free of %d, replay LSN %d, WAL dirty %v\n",
-			s.id, s.commits.open != nil, len(s.commits.closed), s.commits.flight.groups, s.commits.pledged, s.commits.nextLSN, s.writtenLSN.Load(), s.durableLSN.Load(), s.ring.NumFree(), s.ring.Len(), s.checkpointer.file.ReplayLSN(), s.flight.walDirty)
+		fmt.Fprintf(&b, "shard %d: open %v, %d closed, %d in flight, pledged %d, next LSN %d, durable %d, slabs %d free of %d, replay LSN %d\n",
+			s.id, s.commits.open != nil, len(s.commits.closed), s.commits.flight.groups, s.commits.pledged, s.commits.nextLSN, s.durableLSN.Load(), s.ring.NumFree(), s.ring.Len(), s.checkpointer.file.ReplayLSN())
 		b.WriteString(s.wal.String())
 		s.mu.Unlock()
 		for _, l := range e.logsOf(s) {
@@ -121,7 +121,7 @@ const turnsMax = 1 << 16
 // stalls counts the turns that blocking calls take in an engine without threads.
 type stalls struct {
 	turns     int
-	written   uint64 // sum of the shards' written LSNs at the last wait for room
+	written   uint64 // sum of the shards' durable LSNs at the last wait for room
 	fruitless int    // waits for room since that sum has changed
 }
 
@@ -129,7 +129,7 @@ type stalls struct {
 func (c *stalls) stuck(shards []*Shard) bool {
 	var written uint64
 	for _, s := range shards {
-		written += s.writtenLSN.Load()
+		written += s.durableLSN.Load()
 	}
 	if written != c.written {
 		c.written, c.fruitless = written, 0

@@ -2,8 +2,6 @@ package raft
 
 import (
 	"slices"
-
-	"millrace/internal/disabledrules"
 )
 
 const (
@@ -36,7 +34,7 @@ func (m *Image) admitted(c *RegisterBroker) bool {
 // lost returns a function that reports whether a partition may lack acknowledged records on this broker after its
 // unclean stop. c may be nil.
 func (c *RegisterBrokerV2) lost(m *Image) func(*Topic, *Partition) bool {
-	if c == nil || disabledrules.PowerLossForgiven {
+	if c == nil {
 		return func(*Topic, *Partition) bool { return false }
 	}
 	damaged := partitionsOf(m, c.Damaged)
@@ -57,7 +55,7 @@ func partitionsOf(m *Image, list []TopicPartitions) map[*Partition]bool {
 	return named
 }
 
-// relaxed reports whether acknowledgements of a topic do not wait for a flush.
+// relaxed reports whether a release before 0.9.0 acknowledged the records of a topic before their flush.
 func (m *Image) relaxed(t *Topic, byDefault bool) bool {
 	s, ok := m.TopicConfig(t.Name)["flush.messages"]
 	if !ok {

@@ -131,6 +131,8 @@ func (e *topicEdits) electLeader(c *Election) ItemResult {
 		return item(UnknownPartition, "%s-%d", t.Name, c.Partition)
 	case c.PartitionEpoch != p.PartitionEpoch:
 		return item(InvalidPartitionEpoch, "%s-%d is at %d", t.Name, c.Partition, p.PartitionEpoch)
+	case p.Leader != NoLeader && c.Leader != NoBroker && c.Unclean && m.Level >= CachingLevel:
+		return e.acceptLoss(t, p, c)
 	case p.Leader != NoLeader && p.Leader == c.Leader:
 		return item(ElectionNotNeeded, "%s-%d is led by %d", t.Name, c.Partition, p.Leader)
 	}
@@ -152,6 +154,20 @@ func (e *topicEdits) electLeader(c *Election) ItemResult {
 	if unclean && m.Level >= clusterLevel {
 		n.UncleanEpoch, n.Recovering = n.LeaderEpoch, true
 	}
+	e.put(t, c.Partition, &n)
+	return ItemResult{}
+}
+
+// acceptLoss makes the log of a replica authoritative, although the partition has a leader. That leader asks for it if all replicas
+// that had the acknowledged records may have lost some from their memory, and names the one that has most.
+func (e *topicEdits) acceptLoss(t *Topic, p *Partition, c *Election) ItemResult {
+	if !contains(p.Replicas, c.Leader) || !e.m.Serves(p, c.Leader) {
+		return item(EligibleLeaderMissing, "%s-%d", t.Name, c.Partition)
+	}
+	n := *p
+	n.PartitionEpoch++
+	n.electUnclean(func(id int32) bool { return id == c.Leader })
+	n.UncleanEpoch, n.Recovering = n.LeaderEpoch, len(n.Replicas) > 1
 	e.put(t, c.Partition, &n)
 	return ItemResult{}
 }

@@ -155,7 +155,11 @@ var kinds = map[kind]struct {
 //	12 balancing: reasons of moves, brokers that are short of space, maintenance; snapshot version 6
 //	13 replicas stay eligible until their leader goes on without them; snapshot version 7
 //	14 replicas that copy their partition again: Partition.Refilling; snapshot version 8
-const MaxLevel uint16 = 14
+//	15 write caching: an unclean election may replace or confirm a leader
+const MaxLevel uint16 = 15
+
+// CachingLevel is the level from which topics may acknowledge records from memory.
+const CachingLevel uint16 = 15
 
 // TransactionsLevel is the level from which brokers accept transactions. Below it some brokers may not support them.
 const TransactionsLevel uint16 = 5

@@ -12,7 +12,7 @@ type RegisterBrokerV2 struct {
 	Listeners []Listener
 	// PowerLost: the last stop was unclean, the machine has started again since, and the broker cannot tell which
 	// partitions acknowledged records before their flush. It then leaves ISR and ELR of all topics whose current
-	// settings allow that (flush.messages > 1).
+	// settings allow that (flush.messages > 1). Only releases before 0.9.0 set this field and the next.
 	PowerLost bool
 	// RelaxedByDefault: on this broker that includes topics without a flush.messages of their own.
 	RelaxedByDefault bool

@@ -99,3 +99,21 @@ func TestFlushedEndNeedsItsLevel(t *testing.T) {
 	change := ISRChangeV2{ISRChange: w.alter("t", 1), Flushed: 70}
 	w.refused(UnsupportedLevel, AlterPartitionsV2{BrokerID: 1, BrokerEpoch: w.m.Broker(1).Epoch, Partitions: []ISRChangeV2{change}})
 }
+
+func TestLeaderMayAcceptALoss(t *testing.T) {
+	for _, level := range []uint16{CachingLevel - 1, CachingLevel} {
+		for _, longest := range []int32{1, 2} {
+			w := newClusterOfLevel(t, level, 3)
+			w.create("t", 1, []int32{1, 2, 3})
+			before := w.p("t")
+			w.do(ElectLeaders{ControllerEpoch: w.m.Controller.Epoch, Partitions: []Election{{
+				TopicID: w.m.Topic("t").ID, PartitionEpoch: before.PartitionEpoch, Leader: longest, Unclean: true,
+			}}})
+			p := w.p("t")
+			accepted := p.UncleanEpoch == before.LeaderEpoch+1 && p.LeaderEpoch == p.UncleanEpoch && slices.Equal(p.ISR, []int32{longest}) && len(p.ELR) == 0
+			if p.Leader != longest || accepted != (level == CachingLevel) {
+				t.Errorf("level %d, broker %d: %+v", level, longest, p)
+			}
+		}
+	}
+}

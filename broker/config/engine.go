@@ -1,8 +1,6 @@
 package config
 
 import (
-	"math"
-	"strconv"
 	"time"
 
 	"millrace/engine"
@@ -16,8 +14,8 @@ func EngineConfig(t Topic) engine.LogConfig {
 		SegmentMillis:            t.SegmentMs,
 		RetentionBytes:           max(t.RetentionBytes, -1),
 		RetentionMillis:          max(t.RetentionMs, -1),
-		FlushMessages:            flushMessages(t.FlushMessages),
-		FlushMillis:              max(t.FlushMs, 0),
+		Caching:                  t.WriteCaching,
+		CachedMillis:             max(t.FlushMs, 0),
 		DeleteRetentionMillis:    t.DeleteRetentionMs,
 		MinCompactionLagMillis:   t.MinCompactionLagMs,
 		MaxCompactionLagMillis:   t.MaxCompactionLagMs,
@@ -31,26 +29,6 @@ func EngineConfig(t Topic) engine.LogConfig {
 		LocalRetentionBytes:      localBytes,
 		LocalRetentionMillis:     localMillis,
 	}
-}
-
-// flushMessages returns 1 for Kafka's default, 2^63-1. In Kafka it leaves the flush to the operating system. Users who
-// copy this default do not ask for less durability than others.
-func flushMessages(n int64) int64 {
-	if n == math.MaxInt64 {
-		return 1
-	}
-	return n
-}
-
-// AcksBeforeFlush reports whether values for a topic, or for brokers, let records be acknowledged before they are
-// flushed.
-func AcksBeforeFlush(values map[string]string) bool {
-	for _, name := range []string{FlushMessages, "log.flush.interval.messages"} {
-		if n, err := strconv.ParseInt(values[name], 10, 64); err == nil && flushMessages(n) > 1 {
-			return true
-		}
-	}
-	return false
 }
 
 // Cleaner returns the limits for compaction.

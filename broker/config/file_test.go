@@ -100,18 +100,22 @@ func TestWhatDoesNotFitTogetherIsFoundInTheFile(t *testing.T) {
 	}
 }
 
-// The default of Kafka, spelled out, asks for no later flush than no setting at all.
-func TestKafkasFlushMessagesIsNoSetting(t *testing.T) {
-	f := parse(t, "log.flush.interval.messages=9223372036854775807\nlog.flush.scheduler.interval.ms=9223372036854775807")
-	b, err := New(f.Values)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if c := EngineConfig(b.Topic(nil)); c.FlushMessages != 1 {
-		t.Errorf("flush.messages is %d", c.FlushMessages)
-	}
-	if c := EngineConfig(b.Topic(map[string]string{FlushMessages: "10000"})); c.FlushMessages != 10000 {
-		t.Errorf("flush.messages is %d", c.FlushMessages)
+func TestOnlyWriteCachingLetsRecordsBeAcknowledgedBeforeTheFlush(t *testing.T) {
+	for _, c := range []struct {
+		file, topic string
+		want        bool
+	}{
+		{"log.flush.interval.messages=10000", "flush.messages=10000", false},
+		{"", "write.caching=true", true},
+		{"log.write.caching=true", "", true},
+		{"log.write.caching=true", "write.caching=false", false},
+		{"log.write.caching=true", "flush.messages=1", false}, // which in Kafka asks for the flush
+		{"log.write.caching=true", "flush.messages=9223372036854775807", true},
+	} {
+		b, err := New(parse(t, c.file).Values)
+		if err != nil || EngineConfig(b.Topic(pairs(c.topic))).Caching != c.want {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
 

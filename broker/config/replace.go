@@ -11,7 +11,7 @@ import (
 var (
 	// keptOfBrokers always stay. The broker or an operator's command has stored them, or their values have no order.
 	keptOfBrokers = []string{
-		MinInsyncReplicas, "unclean.leader.election.enable", "auto.leader.rebalance.enable", BalanceMode, BalanceDelay, RepairAfter, PausedUntil,
+		MinInsyncReplicas, "unclean.leader.election.enable", "auto.leader.rebalance.enable", DefaultWriteCaching, BalanceMode, BalanceDelay, RepairAfter, PausedUntil,
 		TransactionVersion, ELRVersion, DrainedDirs, cordonedDirs, maintenanceUntil,
 		"max.connections.per.ip.overrides", "errors.deadletterqueue.topic.name.prefix",
 	}
@@ -22,12 +22,12 @@ var (
 
 	// topicSafeguards stay if the topic would inherit a less safe value.
 	topicSafeguards = map[string]safety{
-		MinInsyncReplicas: higher, "unclean.leader.election.enable": lower, FlushMessages: fewerUnflushed, FlushMs: lower, MaxRecordBytes: lower,
+		MinInsyncReplicas: higher, "unclean.leader.election.enable": lower, WriteCaching: lower, FlushMs: lower, MaxRecordBytes: lower,
 	}
 	// brokerSafeguards stay unless a safer value would take their place. An equal one is not enough, because the files of other
 	// nodes may differ. The name of a topic setting stands for the broker settings that are its default.
 	brokerSafeguards = map[string]safety{
-		FlushMessages: fewerUnflushed, FlushMs: lower, MaxRecordBytes: lower, CleanupPolicy: fewerCleanups,
+		FlushMs: lower, MaxRecordBytes: lower, CleanupPolicy: fewerCleanups,
 		RetentionMs: longer, RetentionBytes: longer, DeleteRetentionMs: higher, MinCompactionLagMs: higher,
 		"default.replication.factor": higher, "producer.id.expiration.ms": higher, "transaction.partition.verification.enable": higher,
 		"delete.topic.enable": lower, "auto.create.topics.enable": lower, "errors.deadletterqueue.auto.create.topics.enable": lower,
@@ -38,10 +38,9 @@ var (
 // safety ranks the values of a setting. A greater rank means more durability or security.
 type safety func(value) int64
 
-func higher(v value) int64         { return v.n }
-func lower(v value) int64          { return -v.n }
-func fewerUnflushed(v value) int64 { return -flushMessages(v.n) }
-func fewerCleanups(v value) int64  { return -int64(len(v.list)) }
+func higher(v value) int64        { return v.n }
+func lower(v value) int64         { return -v.n }
+func fewerCleanups(v value) int64 { return -int64(len(v.list)) }
 
 func longer(v value) int64 {
 	if v.n < 0 {

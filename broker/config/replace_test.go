@@ -24,12 +24,12 @@ func TestReplacementKeepsSafeguards(t *testing.T) {
 		{of: "brokers", kept: "millrace.drained.log.dirs=/a cordoned.log.dirs=/b millrace.maintenance.until.ms=5"},
 		{of: "brokers", kept: "log.retention.ms=-1 log.cleanup.policy=compact delete.topic.enable=false max.connections.per.ip=9"},
 		{of: "brokers", removed: "log.retention.hours=1 log.flush.interval.messages=100 default.replication.factor=1"},
-		{of: "brokers", file: "log.flush.interval.messages=100", kept: "log.flush.interval.messages=9223372036854775807"},
+		{of: "brokers", file: "log.write.caching=true", kept: "log.write.caching=false"},
 		{of: "brokers", file: "delete.topic.enable=false", removed: "delete.topic.enable=true"},
 		{of: "brokers", removed: "min.insync.replicas=2 log.retention.ms=-1", request: "min.insync.replicas=1 log.retention.hours=1"},
 		{of: "topic", file: "min.insync.replicas=2", kept: "min.insync.replicas=3", removed: "cleanup.policy=compact", request: "retention.ms=5"},
 		{of: "topic", file: "min.insync.replicas=2", removed: "min.insync.replicas=2 unclean.leader.election.enable=true flush.messages=9"},
-		{of: "topic", file: "unclean.leader.election.enable=true log.flush.interval.messages=9", kept: "unclean.leader.election.enable=false flush.messages=1"},
+		{of: "topic", file: "unclean.leader.election.enable=true log.write.caching=true", kept: "unclean.leader.election.enable=false write.caching=false"},
 		{of: "internal topic", kept: "cleanup.policy=compact", removed: "segment.ms=5"},
 	} {
 		b, stored := must.Get(New(settingsIn(c.file))), settingsIn(c.kept+" "+c.removed)

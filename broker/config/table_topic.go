@@ -31,6 +31,9 @@ const (
 	segmentBytesInternal     = "internal.segment.bytes"
 	SegmentMs                = "segment.ms"
 	TierMissing              = "millrace.tier.missing"
+	WriteCaching             = "write.caching"
+	// DefaultWriteCaching is the broker setting that is the default of WriteCaching.
+	DefaultWriteCaching = "log.write.caching"
 )
 
 const (
@@ -102,11 +105,11 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: FlushMessages, Type: Long, Default: "1", Valid: atLeast(1), Synonyms: under("log.flush.interval.messages"),
-		Doc: "With 1, the default, a record is acknowledged after it was flushed to the device. With more than 1, it is acknowledged after it was written to the device, and flushed later (see flush.ms). It then survives a crash of the process or the kernel, but not a power cut if the device has a volatile cache. Kafka's default, 9223372036854775807, means the same as 1. In Kafka it leaves the flush to the operating system; Millrace never acknowledges records that are only in memory.",
+		Doc: "Millrace flushes all records at once, whatever the value is; write.caching decides whether acknowledgements wait for that. A topic with its own value 1 does not inherit log.write.caching.",
 	},
 	{
 		Name: FlushMs, Type: Long, Default: "1000", Valid: atLeast(0), Synonyms: under("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
-		Doc: "With flush.messages above 1: maximum time until an acknowledged record is flushed.",
+		Doc: "With write.caching: a replica acknowledges from memory only while none of its records has waited this long for its flush. Values above 1000 count as 1000.",
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: List, Default: "", Valid: throttled(),
@@ -231,5 +234,9 @@ var topicSettings = []Setting{
 	{
 		Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Synonyms: under("unclean.leader.election.enable"),
 		Doc: "Whether a replica that is not in sync may become leader after ten seconds without an in-sync replica. Records may then be lost. In a cluster the value comes from the topic, or else from the cluster-wide value.",
+	},
+	{
+		Name: WriteCaching, Type: Boolean, Default: "false", Synonyms: under(DefaultWriteCaching),
+		Doc: "Whether records are acknowledged when the in-sync replicas have them in memory, while their flush is under way. They are lost if all these replicas crash before it ends. Transactions and internal topics always wait for the flush. It needs metadata level 15.",
 	},
 }

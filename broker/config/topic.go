@@ -13,7 +13,7 @@ type Topic struct {
 	CompressionType            string // "producer", "uncompressed" or a codec
 	TrustCompressed            bool   // millrace.compressed.validation=header
 	DeleteRetentionMs          int64
-	FlushMessages              int64
+	WriteCaching               bool
 	FlushMs                    int64
 	IndexIntervalBytes         int
 	MaxCompactionLagMs         int64
@@ -42,7 +42,7 @@ func (b *Broker) Topic(overrides map[string]string) Topic {
 		CompressionType:            get(CompressionType).text,
 		TrustCompressed:            get(CompressedValidation).text == "header",
 		DeleteRetentionMs:          get(DeleteRetentionMs).n,
-		FlushMessages:              get(FlushMessages).n,
+		WriteCaching:               get(WriteCaching).n == 1 && (has(overrides, WriteCaching) || !has(overrides, FlushMessages) || get(FlushMessages).n > 1),
 		FlushMs:                    get(FlushMs).n,
 		IndexIntervalBytes:         int(get(IndexIntervalBytes).n),
 		MaxCompactionLagMs:         get(MaxCompactionLagMs).n,

@@ -20,8 +20,8 @@
 // # Contract
 //
 // The high watermark is the smallest acknowledged end of all replicas in the maximal ISR, which is the committed ISR
-// and the proposed one (KIP-497). A replica acknowledges flushed records, or written ones if flush.messages allows it
-// (engine.Log.AckEnd). The high watermark does not move while the committed ISR is smaller than the effective
+// and the proposed one (KIP-497). A replica acknowledges flushed records, or those in its memory if the topic has write.caching
+// (caching.go). The high watermark does not move while the committed ISR is smaller than the effective
 // min.insync.replicas (KIP-966), nor while the ELR has members. While a process lives it moves back only after an unclean
 // election that the metadata records. Consumers see nothing at or above it.
 //

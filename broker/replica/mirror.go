@@ -50,6 +50,7 @@ func withMirror(resolve func(*raft.Image, string) *Settings) func(*raft.Image, s
 		s.Mirror = MirrorSettings{Ever: true, Copying: t.Mirrored(), OldProducerIDs: img.Mirrors.OldProducerIDs}
 		if t.Mirrored() {
 			s.Engine.RetentionMillis, s.Engine.RetentionBytes = -1, -1
+			s.Engine.Caching = false // the switch rests on the copied records
 			s.Engine.HorizonGraceMillis = s.Engine.DeleteRetentionMillis
 		}
 		return &s

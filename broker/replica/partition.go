@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/replica/internal/progress"
 	"millrace/engine"
-	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
 
@@ -88,15 +87,21 @@ type Partition struct {
 	startsMoved chan struct{}
 	acks        waitList  // wait for the high watermark
 	stored      waitList  // wait for the log's own AckEnd, and for the heirs of a hand-over: acks=1
-	markers     waitList  // wait for flushedHighWatermark
+	markers     waitList  // wait for the high watermark too, but whatever the size of the ISR
 	watchers    watchList // wait for any move of the high watermark
 	stable      int64     // the last stable offset that stableWatchers were called for
-	stableMoved bool      // stableWatchers must be called
+	due         dueCalls
 	// stableWatchers wait for the last stable offset, which may stay while the high watermark moves.
 	stableWatchers watchList
 	registered     registrations
 	gate           mirrorGate
 	mirror         *raft.MirrorPartition // nil unless a mirror has created the partition
+}
+
+// dueCalls says which watchers must be called although the high watermark stays. Partition.mu guards it.
+type dueCalls struct {
+	stableMoved bool // stableWatchers, now
+	awaitsFlush bool // all, after the next flush; see Flushed
 }
 
 // isrStanding is how the newest image relates this replica to the ISR. Partition.mu guards it.
@@ -115,15 +120,6 @@ func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 // LastStableOffset returns the offset after the last record that read_committed consumers may see. It moves back only
 // after an unclean election.
 func (p *Partition) LastStableOffset() int64 { return p.log.LastStableOffset(p.hw.Load()) }
-
-// AckEnd returns the end of the records that this replica may acknowledge: flushed ones, or written ones if the topic
-// allows it.
-func (p *Partition) AckEnd() int64 {
-	if disabledrules.AckBeforeFlush {
-		return p.log.AppendedEnd()
-	}
-	return p.log.AckEnd()
-}
 
 // LeaderEpoch returns the newest leader epoch that the partition knows, and whether this broker leads in it.
 func (p *Partition) LeaderEpoch() (epoch int32, leading bool) {
@@ -221,7 +217,7 @@ func (p *Partition) LostSince(epoch int32) bool {
 
 // Acks says when a producer gets its answer.
 type Acks struct {
-	// All waits for every in-sync replica; otherwise the leader's own device is enough, except during a HandOver.
+	// All waits for every in-sync replica; otherwise the leader's own log is enough, except during a HandOver.
 	All bool
 	// Deadline ends the wait for other replicas with ErrTimedOut, in nanoseconds of the Set's clock; 0 means never.
 	Deadline int64
@@ -237,7 +233,17 @@ type Acks struct {
 // goroutine, unless w is nil.
 func (p *Partition) Append(r engine.AppendRequest, a Acks, w AckWaiter, tag int) (res engine.AppendResult, acked bool, err error) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	res, acked, err = p.appendAndWait(r, a, w, tag)
+	if err == nil && !p.lead.HasFollowers() && p.log.AckEnd() > p.hw.Load() {
+		p.settleAndUnlock(false) // the log has acknowledged the batch from memory, and no follower will
+	} else {
+		p.mu.Unlock()
+	}
+	return res, acked, err
+}
+
+// appendAndWait is Append for a caller that holds mu.
+func (p *Partition) appendAndWait(r engine.AppendRequest, a Acks, w AckWaiter, tag int) (res engine.AppendResult, acked bool, err error) {
 	if w == nil && !a.All && p.role == leader && p.lead.HoldsAcksZero() {
 		return res, false, errStopping
 	}
@@ -310,7 +316,7 @@ func (p *Partition) mayBeReplaced() bool { return p.lead.HasFollowers() && !p.se
 // reached reports whether the records below need are acknowledged. mu must be held.
 func (p *Partition) reached(need int64, all bool) bool {
 	hw := p.hw.Load()
-	if all {
+	if all && p.lead.HasFollowers() {
 		return hw >= need
 	}
 	return p.lead.WeakAckEnd(hw, max(hw, p.log.AckEnd())) >= need
@@ -343,12 +349,16 @@ func (p *Partition) WaitFor(need int64, w AckWaiter, tag int) (acked bool, err e
 	return false, nil
 }
 
-// Progress implements engine.Observer. The engine calls it when the written or flushed end of the log has moved.
+// Progress implements engine.Observer. The engine calls it when the flushed end of the log has moved.
 func (p *Partition) Progress(*engine.Log) {
 	p.mu.Lock()
 	switch p.role {
 	case leader:
-		p.settleAndUnlock(true)
+		awaited := p.due.awaitsFlush
+		p.due.awaitsFlush = false
+		if p.settleAndUnlock(true); awaited {
+			p.WakeWatchers()
+		}
 	case follower:
 		p.mu.Unlock()
 		p.set.replicator.Stored(p)
@@ -363,12 +373,12 @@ func (p *Partition) settleAndUnlock(driver bool) { p.settleInto(nil, driver) }
 
 // settleInto is settleAndUnlock with a collection for the waiters, or nil.
 func (p *Partition) settleInto(into *Collection, driver bool) {
-	moved := p.raiseHighWatermark(p.lead.CommittedEnd(p.hw.Load(), p.log.AckEnd()))
+	moved := p.raiseHighWatermark(p.lead.CommittedEnd(p.hw.Load(), p.ownEnd()))
 	done := takeWaiters()
 	done.into = into
 	done.entries = p.acks.take(p.hw.Load(), done.entries)
 	done.entries = p.stored.take(p.lead.WeakAckEnd(p.hw.Load(), p.log.AckEnd()), done.entries)
-	done.entries = p.markers.take(p.flushedHighWatermark(), done.entries)
+	done.entries = p.markers.take(p.hw.Load(), done.entries)
 	tell := moved && p.lead.HasFollowers()
 	p.unlockAndAnswer(moved, done, nil, driver)
 	if tell {
@@ -390,13 +400,13 @@ func (p *Partition) raiseHighWatermark(end int64) bool {
 // unlockAndAnswer unlocks mu, which must be held, and calls the waiters in done. It also calls the watchers of the
 // last stable offset if that has moved, and those of the high watermark if moved is true. Registrations are marked likewise.
 func (p *Partition) unlockAndAnswer(moved bool, done *waiters, err error, driver bool) {
-	done.woken = p.registered.mark(moved, p.stableMoved, done.woken)
+	done.woken = p.registered.mark(moved, p.due.stableMoved, done.woken)
 	var watchers, stable []ProgressWaiter
 	if moved {
 		watchers = p.watchers.take()
 	}
-	if p.stableMoved {
-		p.stableMoved = false
+	if p.due.stableMoved {
+		p.due.stableMoved = false
 		stable = p.stableWatchers.take()
 	}
 	p.mu.Unlock()
@@ -429,7 +439,7 @@ func (p *Partition) resign(why error, stays bool) {
 	p.tellStartsMoved()
 	done := takeWaiters()
 	done.entries = p.acks.all(p.stored.all(p.markers.all(done.entries)))
-	p.stableMoved = true
+	p.due.stableMoved = true
 	p.registered.noteChange()
 	p.unlockAndAnswer(true, done, why, false)
 	if led {

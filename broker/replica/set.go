@@ -39,7 +39,7 @@ type Options struct {
 	// StepDown is called at the end of each ISRChanges: with the followers that have stalled if this broker should ask to be
 	// fenced (stall.go), else with nil. Without StepDown, leaders remove such followers from the ISR.
 	StepDown func(stalled []int32)
-	// Compares makes elected replicas wait for Set.Compared, if their logs come from the disk (uncompared.go).
+	// Compares makes elected replicas wait for Set.Compared, if their logs come from the disk (uncompared.go). Logs in doubt always do.
 	Compares bool
 	// Lag returns when followers leave the ISR; nil means Kafka's default.
 	Lag func() Lag
@@ -272,8 +272,11 @@ func (s *Set) Apply(img *raft.Image) error {
 		return err
 	}
 	topics := s.reconfigured(old, img)
+	if old.Level != img.Level {
+		topics = s.Topics() // it may allow a setting, or let the metadata name a copy that is under way
+	}
 	s.reconfigure(img, topics)
-	if !sameBrokers(old, img) || old.Level != img.Level { // a new level may let the metadata name a copy that is under way
+	if !sameBrokers(old, img) {
 		topics = s.Topics()
 	}
 	s.refreshTopics(img, topics)
@@ -483,7 +486,7 @@ func (s *Set) replicaOf(t *Topic, parts []*Partition, index int32, rp *raft.Part
 // openPartition returns the partition for a log. inherited means that an earlier process may have had the replica.
 func (s *Set) openPartition(t *Topic, index int32, log *engine.Log, inherited bool) *Partition {
 	p := &Partition{Topic: t.Name, TopicID: t.ID, Index: index, set: s, log: log, epoch: NoEpoch}
-	p.comparison.due = inherited && s.uncompared.enabled
+	p.comparison.due = inherited && s.uncompared.enabled || log.InDoubt()
 	// The recorded high watermark is a lower bound; the leader or the followers will report a newer one.
 	hw := min(max(log.HighWatermarkHint(), log.LocalStart()), log.AppendedEnd())
 	p.hw.Store(hw)
@@ -501,6 +504,7 @@ func (s *Set) applyRole(img *raft.Image, p *Partition, rt *raft.Topic, rp *raft.
 		return false, false, err
 	}
 	outside := !slices.Contains(rp.ISR, s.nodeID)
+	p.log.SetLostEpoch(rp.UncleanEpoch)
 	p.mu.Lock()
 	p.unclean = lastLoss{epoch: rp.UncleanEpoch, replacedHere: rp.LastLeader == s.nodeID && rp.LeaderEpoch == rp.UncleanEpoch}
 	left := outside && !p.outside

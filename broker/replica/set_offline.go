@@ -116,7 +116,7 @@ func (s *Set) resume() error {
 func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	k := dirs.Key{Topic: t.ID, Partition: index}
 	old, log := s.outages.offline[k], s.dirs.Log(t.ID, index)
-	if log == nil || old != nil && (old.stoppedByDamage() || s.quiesce(old) != nil || log.AckEnd() < log.AppendedEnd()) {
+	if log == nil || old != nil && (old.stoppedByDamage() || s.quiesce(old) != nil || log.DurableEnd() < log.AppendedEnd()) {
 		return nil
 	}
 	delete(s.outages.offline, k)
@@ -133,6 +133,8 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	p.stale, p.catchUp, p.ledUntil, p.comparison = old.stale, old.catchUp, old.ledUntil, old.comparison
 	if log == old.log {
 		p.damage.Store(old.damage.Load())
+	} else if log.InDoubt() {
+		p.comparison = comparison{due: true}
 	}
 	if rp.Leader == s.nodeID && rp.LeaderEpoch <= old.epoch {
 		s.outages.spent[k], p.switchEnd = old.epoch, old.switchEnd

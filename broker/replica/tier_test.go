@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"millrace/engine"
+	"millrace/engine/batch"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/must"
 	"millrace/raft"
@@ -114,7 +115,7 @@ func TestANewFollowerStartsFromASeed(t *testing.T) {
 	must.OK(w.t, err)
 	s.replicate()
 	w.wantOffsets(2, 2, 15, 20)
-	if p := w.at(2); !p.log.KnowsProducer(7) || p.log.EpochAt(2) != w.at(1).log.EpochAt(2) || p.HighWatermark() < 15 {
+	if p := w.at(2); p.log.TakesOnTrust(&batch.Header{ProducerID: 7}) || p.log.EpochAt(2) != w.at(1).log.EpochAt(2) || p.HighWatermark() < 15 {
 		t.Errorf("producers %v, epoch %d, high watermark %d", p.log.Producers(), p.log.EpochAt(2), p.HighWatermark())
 	}
 }
@@ -124,7 +125,7 @@ func TestAnEmptyFollowerAtTheLocalStartNeedsTheSeedToo(t *testing.T) {
 	w := newTieredWorld(t, 2)
 	w.upload(12)
 	must.OK(w.t, errors.Join(w.at(1).log.SetLocalStart(12), w.at(2).log.Reset(12)))
-	if verdicts := w.open(1, 2).agree(); verdicts[0].Kind != Reseed || !w.at(2).log.KnowsProducer(7) {
+	if verdicts := w.open(1, 2).agree(); verdicts[0].Kind != Reseed || w.at(2).log.TakesOnTrust(&batch.Header{ProducerID: 7}) {
 		t.Errorf("%+v", verdicts)
 	}
 }

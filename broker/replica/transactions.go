@@ -9,7 +9,7 @@ import (
 )
 
 // EndTransaction appends the marker of a transaction to a partition that this broker leads. acked reports that the
-// marker is already below the high watermark and flushed here, whatever flush.messages is. Otherwise w.Acked(tag) is
+// marker is already below the high watermark, and so flushed on all in-sync replicas. Otherwise w.Acked(tag) is
 // called exactly once when it is. That wait has no time limit. After engine.ErrBusy the caller tries again when there
 // is room.
 func (p *Partition) EndTransaction(m *producer.Marker, w AckWaiter, tag int) (acked bool, err error) {
@@ -21,7 +21,7 @@ func (p *Partition) EndTransaction(m *producer.Marker, w AckWaiter, tag int) (ac
 		return false, err
 	}
 	e := waitEntry{need: res.LastOffset + 1, tag: tag, w: w}
-	if e.need <= p.flushedHighWatermark() {
+	if e.need <= p.hw.Load() {
 		return true, nil
 	}
 	p.markers.add(e)
@@ -38,13 +38,9 @@ func (p *Partition) markerRequest(m *producer.Marker) engine.AppendRequest {
 	return engine.AppendRequest{Batch: raw, Header: h, Marker: m}
 }
 
-// flushedHighWatermark returns the end of the records that the in-sync replicas have acknowledged and this one has
-// flushed. It differs from the high watermark only if flush.messages allows acknowledgements before the flush.
-func (p *Partition) flushedHighWatermark() int64 { return min(p.hw.Load(), p.log.DurableEnd()) }
-
 // moveStable records a move of the last stable offset; unlockAndAnswer then calls its watchers. mu must be held.
 func (p *Partition) moveStable() {
 	if stable := p.LastStableOffset(); stable > p.stable {
-		p.stable, p.stableMoved = stable, true
+		p.stable, p.due.stableMoved = stable, true
 	}
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // A log that was read from the disk may lack its last records without any sign of that: a damaged last commit looks like an
-// unfinished one, and a disk may have lost whole writes. The metadata would elect such a replica all the same.
+// unfinished one, and a disk may have lost whole writes. The metadata would elect such a replica all the same. A log that
+// has acknowledged records from memory is likely to lack some after a crash: it is in doubt (engine.Log.InDoubt) while it is uncompared.
 //
 // Invariant: a replica is uncompared from the opening of its log until it has caught up with a leader, or until Set.Compared. If it
 // is elected before that, it has no role and its log stays as it is. Package compare decides how it goes on.
@@ -41,8 +42,10 @@ func (p *Partition) noteComparison(rp *raft.Partition) (due bool) {
 	c, self := &p.comparison, p.set.nodeID
 	switch {
 	case !c.due:
-	case len(rp.Replicas) == 1 && rp.Leader == self, rp.Recovering && rp.Leader == self, disabledrules.LeadUncompared:
-		c.due = false // there is no other log, or an unclean election has chosen this one
+	case rp.Recovering && rp.Leader == self, disabledrules.LeadUncompared:
+		c.due = false // an unclean election has chosen this log
+	case len(rp.Replicas) == 1 && rp.Leader == self:
+		c.due = p.log.InDoubt() && rp.UncleanEpoch != rp.LeaderEpoch // there is no other log, but the metadata must learn of a loss
 	case p.outside:
 		c.yields = false
 	case c.yields:
@@ -50,6 +53,9 @@ func (p *Partition) noteComparison(rp *raft.Partition) (due bool) {
 		c.due = epoch < c.epoch || epoch == c.epoch && p.log.AppendedEnd() < c.end
 	case rp.Leader != self && c.followed:
 		c.due = false // the registration has removed it from the ISR, so a leader has admitted it since
+	}
+	if !c.due {
+		p.log.EndDoubt()
 	}
 	return c.due
 }
@@ -114,6 +120,7 @@ func (s *Set) Compared(list []*Partition) error {
 		}
 		p.mu.Lock()
 		p.comparison = comparison{}
+		p.log.EndDoubt()
 		p.mu.Unlock()
 		if len(indexes) == 0 || i+1 < len(list) && list[i+1].TopicID == p.TopicID {
 			continue

@@ -240,7 +240,7 @@ func (p *Partition) WatchStable(w ProgressWaiter, seen int64) bool {
 // WakeWatchers calls all watchers and marks all registrations, although no offset has moved.
 func (p *Partition) WakeWatchers() {
 	p.mu.Lock()
-	p.stableMoved = true
+	p.due.stableMoved = true
 	p.registered.noteChange()
 	p.unlockAndAnswer(true, takeWaiters(), nil, false)
 }

@@ -132,7 +132,7 @@ func (w *world) outage() {
 	everywhere := w.chance(60)
 	for _, n := range w.nodes {
 		if n.absent = true; n.up && (everywhere || w.chance(30)) {
-			n.crash(w.chance(50) && !w.relaxed())
+			n.crash(w.chance(50))
 		}
 	}
 	w.calm()
@@ -182,7 +182,9 @@ func (w *world) bringBack(nodes []*node) {
 func (w *world) checkAvailability() {
 	w.pass(300 * ms) // for the responses that are under way
 	since := w.now
-	waiting := slices.DeleteFunc(slices.Clone(w.ledger.order), func(p *partLedger) bool { return p.t.internal })
+	waiting := slices.DeleteFunc(slices.Clone(w.ledger.order), func(p *partLedger) bool {
+		return p.t.internal || p.t.caching // after a crash of all its replicas, a caching partition waits for the dead ones
+	})
 	w.until(backWithin, func() bool {
 		waiting = slices.DeleteFunc(waiting, func(p *partLedger) bool {
 			back := slices.ContainsFunc(w.producers, func(pr *producer) bool { return pr.p == p && pr.acks == -1 && pr.ackedAt > since })

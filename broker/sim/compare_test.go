@@ -10,7 +10,6 @@ import (
 	"millrace/broker/cluster/compare"
 	"millrace/broker/replica"
 	"millrace/engine"
-	"millrace/engine/dirs"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/internal/testkit/testseed"
@@ -26,7 +25,7 @@ func forgetful(p *plan) {
 	p.faults = []fault{lostWrites, lostWrites, lostWrites, killed, powerCut, started, started, started, split, mended, mended, frozen, slowDisk, electionStorm, stopped, reconfigured, slowLink, newController, recordsDeleted}
 	p.pause, p.troubles = 4*time.Second, 12
 	for _, t := range p.topics {
-		t.rf, t.relaxed, t.unclean = max(t.rf, 2), false, false
+		t.rf, t.caching, t.unclean = max(t.rf, 2), false, false
 	}
 }
 
@@ -76,7 +75,7 @@ func afterLostWrites(lost, elected func(w *world, p *partLedger)) outcome {
 			w.fail("no progress in the story: the WAL cannot lose its last commits: %v", err)
 		}
 		w.noteRotten(short)
-		w.ledger.taint(short, true)
+		w.ledger.taint(short)
 		w.await("the fencing of all replicas", func() bool { return w.ledger.image(p).Leader == raft.NoLeader })
 		short.start()
 		w.await("the election of the short log", func() bool { return w.ledger.image(p).Leader == short.id && short.replica(p) != nil })
@@ -165,14 +164,14 @@ func (w *world) loseWrites(n *node) {
 	}
 	w.stats.shortened++
 	w.noteRotten(n)
-	w.ledger.taint(n, true)
+	w.ledger.taint(n)
 }
 
 // mayLoseWrites reports whether all records must survive the silent loss of a node's last commits. A topic that allows unclean
 // elections does not wait long for another replica, and no replica does after a clean stop.
 func (w *world) mayLoseWrites(n *node) bool {
 	last := n.readRegistration()
-	return w.plan.compares && w.ledger.spare(n, true) && last != nil && !last.CleanStop &&
+	return w.plan.compares && w.ledger.spare(n) && last != nil && !last.CleanStop &&
 		!slices.ContainsFunc(w.plan.topics, func(t *topicPlan) bool { return t.unclean })
 }
 
@@ -201,16 +200,15 @@ func (n *node) newComparison() *comparison {
 }
 
 // registering is what a process notes before its registration. It has the newest image.
-func (c *comparison) registering(n *node, img *raft.Image, cmd *raft.RegisterBrokerV2, stop dirs.Stop) {
-	c.unclean = stop != dirs.CleanStop
+func (c *comparison) registering(n *node, img *raft.Image, cmd *raft.RegisterBrokerV2, clean bool) {
+	c.unclean = !clean
 	c.responder.Registering(img, n.w.now, cmd)
 }
 
 // beginComparing makes the Comparer. Where disks lose writes, it waits as long as the trouble keeps the other nodes away.
 func (n *node) beginComparing() {
-	o := compare.Options{NodeID: n.id, Partitions: n.set, Began: n.comparison.began}
+	o := compare.Options{NodeID: n.id, Partitions: n.set, Began: n.comparison.began, CleanStop: !n.comparison.unclean}
 	switch {
-	case !n.comparison.unclean:
 	case slices.Contains(n.w.plan.faults, decay) || slices.Contains(n.w.plan.faults, lostWrites):
 		o.Patience = time.Hour
 	case n.w.plan.outage:
@@ -251,6 +249,9 @@ func (n *node) compareElected() {
 		for _, y := range out.Yielding {
 			n.w.tracef("node %d has %s-%d to %d, and yields to node %d, which has it to %d", n.id, y.Partition.Topic, y.Partition.Index, y.OwnEnd, y.To, y.End)
 			n.w.stats.yielded++
+		}
+		for _, loss := range out.Losses {
+			n.w.ledger.acceptsLoss(n, loss)
 		}
 		for _, cmd := range out.Commands {
 			n.propose(cmd, func(raft.Result, error) {})

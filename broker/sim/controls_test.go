@@ -37,7 +37,7 @@ func rushed(p *plan) {
 func shorthanded(p *plan) {
 	p.nodes, p.faults, p.pause, p.troubles = 5, []fault{killed, killed, killed, split, split, mended, frozen, slowLink, slowLink, newController}, 1500*ms, 40
 	for _, t := range p.topics {
-		t.rf, t.minISR, t.relaxed, t.unclean = 3, 2, false, false
+		t.rf, t.minISR, t.caching, t.unclean = 3, 2, false, false
 	}
 }
 
@@ -85,7 +85,7 @@ func TestSimulationNoticesEveryMissingRule(t *testing.T) {
 		{"stale ELR elected", &disabledrules.StaleELR, 54, nil},
 		{"no controller epoch", &disabledrules.NoControllerEpoch, 5, nil},
 		{"no directory id", &disabledrules.NoDirectoryID, 1, nil},
-		{"D1 replica kept in ISR after a power cut", &disabledrules.PowerLossForgiven, 25, nil},
+		{"replica trusted after it has lost cached records", &disabledrules.DoubtForgotten, 1, cachingThroughCrashes},
 		{"contiguity without end offset", &disabledrules.NoContiguity, 28, nil},
 		{"unclean election", &disabledrules.UncleanElection, 149, nil},
 		{"epoch check off", &disabledrules.AnyEpoch, 128, late},

@@ -15,10 +15,11 @@ import (
 
 // copyState is what the ledger knows about one replica of a partition.
 type copyState struct {
-	held int64 // the replica has the acknowledged records below this offset
-	owed int64 // it had those below this one before it began again with less; 0 once it is in sync
-	end  int64 // of its log at the last look
-	inc  int   // the process of that look; 0 if it found no log
+	held    int64 // the replica has the acknowledged records below this offset
+	flushed int64 // the part of held that was on its disk at the last look
+	owed    int64 // it had those below this one before it began again with less; 0 once it is in sync
+	end     int64 // of its log at the last look
+	inc     int   // the process of that look; 0 if it found no log
 }
 
 // lose notes that the log is gone with its disk.
@@ -66,6 +67,7 @@ func (l *ledger) watchCopies(n *node) {
 		p.expired = max(p.expired, r.Log().LogStartOffset())
 		end := r.Log().AppendedEnd()
 		shrunk := c.inc == n.inc && end < c.end
+		c.flushed = min(c.held, r.Log().DurableEnd())
 		if c.inc, c.end = n.inc, end; end >= c.held {
 			continue
 		}

@@ -54,7 +54,7 @@ func (n *node) makeRoom() {
 
 // wipe replaces a node's disk by an empty one, if others have its records.
 func (w *world) wipe(n *node) {
-	if w.ledger.spare(n, true) {
+	if w.ledger.spare(n) {
 		w.empty(n)
 	}
 }
@@ -69,7 +69,7 @@ func (w *world) empty(n *node) {
 	for _, p := range w.ledger.order {
 		p.copies[n.id].lose()
 	}
-	w.ledger.taint(n, true)
+	w.ledger.taint(n)
 	n.newDisk()
 	n.bare = true
 	w.after(w.between(50*ms, 5*time.Second), n.start)

@@ -55,8 +55,9 @@
 // elections, the loss of all disks, metadata that goes back, a copy of the cluster and a restore. In the end the store has no garbage.
 //
 // What cannot be held is excluded exactly: what an unclean election of a topic that allows it gives up, and what stood
-// on the devices of brokers that all lost it (a topic that acknowledges before the flush, a disk that was replaced). The
-// faults never take the last copy of anything else.
+// on the devices of brokers that all lost it (a disk that was replaced). The
+// faults never take the last copy of anything else. A topic with write.caching loses only what every replica has lost from its memory, or what
+// a replica has flushed that stays away for longer than the others wait (caching_test.go).
 //
 // With the real reports, limits and planner (moves_test.go), every move ends once the faults do, each partition has its replicas and racks again,
 // and moves copy at most twice the bytes that faults and commands have made necessary.

@@ -195,7 +195,7 @@ func (w *world) driveTrouble(n *node) {
 			w.kill(n)
 		}
 	case 5:
-		if w.ledger.spare(n, true) {
+		if w.ledger.spare(n) {
 			w.giveUp(n, d)
 		}
 	case 6:
@@ -203,19 +203,11 @@ func (w *world) driveTrouble(n *node) {
 	}
 }
 
-// distrust notes that a node will report its records of relaxed topics as lost, although it may have them.
-func (w *world) distrust() {
-	for _, p := range w.ledger.order {
-		p.mayStrand = p.mayStrand || p.t.relaxed
-	}
-}
-
 // failDrive lets a disk refuse a later write or flush, and every one from then on until the process ends.
 func (w *world) failDrive(n *node, d *drive, after int) {
-	if !n.up || !w.ledger.spare(n, false) {
+	if !n.up {
 		return
 	}
-	w.ledger.taint(n, false)
 	inc := n.inc
 	d.disk.SetFaults(func(op simdisk.Op) (f simdisk.Fault) {
 		if n.inc != inc || op.Kind != simdisk.Write && op.Kind != simdisk.Fsync {
@@ -235,7 +227,6 @@ func (w *world) failDrive(n *node, d *drive, after int) {
 func (w *world) hang(n *node, d *drive, length time.Duration) {
 	w.tracef("%s of node %d hangs for %v", d.path, n.id, length)
 	w.stats.hangs++
-	w.distrust() // the process may stop meanwhile
 	d.hangs = true
 	w.after(length, func() { d.hangs = false })
 }
@@ -245,7 +236,6 @@ func (w *world) unmount(n *node, d *drive) {
 	if t, err := dirs.ReadTable(n.disk, dataDir); err != nil || n.rowOf(t, d) == nil || n.rowOf(t, d).Path != d.path {
 		return
 	}
-	w.distrust()
 	d.unmounted = !d.unmounted
 	w.stats.unmounts++
 	w.tracef("%s of node %d is unmounted: %t", d.path, n.id, d.unmounted)

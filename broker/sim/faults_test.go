@@ -152,7 +152,7 @@ func (w *world) trouble() {
 	case drained:
 		w.log.Commit(raft.DrainBroker{ID: n.id, Drain: w.chance(30)})
 	case flushPolicy:
-		w.relax()
+		w.toggleCaching()
 	case refusedWrite:
 		w.spoil(n)
 	case fullDisk:
@@ -199,13 +199,8 @@ func (w *world) kill(n *node) {
 
 // power cuts the power of a machine, also of one whose process has ended before.
 func (w *world) power(n *node) {
-	if !w.ledger.spare(n, false) {
-		w.kill(n)
-		return
-	}
-	w.ledger.taint(n, false)
 	switch {
-	case n.up && !w.relaxed() && w.chance(70):
+	case n.up && w.chance(70):
 		within := uint64(1 + w.rng.IntN(200))
 		n.anyDisk().CutAfter(within, func(op simdisk.Op) { w.tracef("the power goes out at node %d in %v", n.id, op) })
 	case n.up:
@@ -217,11 +212,6 @@ func (w *world) power(n *node) {
 		w.tracef("node %d loses power while it is down", n.id)
 	}
 	w.after(w.between(100*ms, 6*time.Second), n.start)
-}
-
-// relaxed reports whether some topic acknowledges before the flush.
-func (w *world) relaxed() bool {
-	return slices.ContainsFunc(w.plan.topics, func(t *topicPlan) bool { return t.relaxed })
 }
 
 func (w *world) block(from, to int32) { w.net.blocked[[2]int32{from, to}] = true }

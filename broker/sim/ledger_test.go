@@ -49,6 +49,7 @@ type partLedger struct {
 	deleted   int64           // what is below is: a client was told
 	gone      bool            // with its topic
 
+	losses  map[int32][]int32       // by leader epoch: a comparison has accepted a loss of cached records without these replicas
 	copies  [nodesMax + 1]copyState // by node id
 	expired int64                   // the highest log start that a replica has had
 
@@ -86,6 +87,7 @@ func (l *ledger) add(t *topicPlan, index int32, topicID raft.UUID) {
 	l.parts++
 	p := &partLedger{
 		number: l.parts, id: partID{t.name, index}, topicID: topicID, t: t, acked: map[int64]entry{}, seen: map[int64]entry{}, tainted: map[int32]int64{},
+		losses: map[int32][]int32{},
 	}
 	for _, n := range l.w.nodes {
 		if n.bare { // it will be trusted with nothing, also not with what did not exist
@@ -167,7 +169,7 @@ func (l *ledger) onEveryISRMember(p *partLedger, end int64) {
 		if lost || n.set == nil || n.epoch != l.w.log.Head().Broker(id).Epoch {
 			continue
 		}
-		if rp := n.replica(p); rp != nil && rp.Log().AckEnd() < end {
+		if rp := n.replica(p); rp != nil && !rp.Log().InDoubt() && rp.Log().AckEnd() < end {
 			l.w.fail("%s: acknowledged to %d, node %d is in the ISR and has stored to %d", p, end, id, rp.Log().AckEnd())
 		}
 	}
@@ -204,7 +206,9 @@ func (l *ledger) leads(n *node) func(*replica.Partition) {
 			return // it is late
 		}
 		if img.UncleanEpoch > p.unclean {
-			if !p.t.unclean && !p.strands {
+			if silent, accepted := p.losses[img.UncleanEpoch]; accepted && !p.t.unclean && !p.strands {
+				l.checkCachedLoss(p, n, end, silent)
+			} else if !p.t.unclean && !p.strands {
 				l.w.fail("%s: an unclean election of %d in epoch %d, which the topic does not allow", p, n.id, img.UncleanEpoch)
 			}
 			p.unclean = img.UncleanEpoch
@@ -274,12 +278,9 @@ func (l *ledger) committed(now *raft.Image) {
 
 // spare reports whether a broker's records may be destroyed: of everything that it is trusted with somebody else, who
 // is trusted too, has a copy that stays.
-func (l *ledger) spare(n *node, all bool) bool {
+func (l *ledger) spare(n *node) bool {
 	img := l.w.log.Head()
 	for _, p := range l.order {
-		if !all && !p.t.relaxed {
-			continue
-		}
 		rp := img.Partition(p.id.topic, p.id.index)
 		if !slices.Contains(rp.Replicas, n.id) {
 			continue
@@ -300,12 +301,10 @@ func (l *ledger) sound(p *partLedger, replicas []int32, but int32) bool {
 }
 
 // taint notes that a broker's records are gone.
-func (l *ledger) taint(n *node, all bool) {
+func (l *ledger) taint(n *node) {
 	for _, p := range l.order {
-		if all || p.t.relaxed {
-			p.tainted[n.id] = l.w.log.Head().Broker(n.id).Epoch
-			p.mayStrand, p.copies[n.id].held = true, 0
-		}
+		p.tainted[n.id] = l.w.log.Head().Broker(n.id).Epoch
+		p.mayStrand, p.copies[n.id].held = true, 0
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/cluster/handover"
 	"millrace/broker/cluster/membership"
 	"millrace/broker/cluster/retreat"
+	"millrace/broker/config"
 	"millrace/broker/coordinator"
 	"millrace/broker/coordinator/group"
 	"millrace/broker/coordinator/share/delivery"
@@ -480,11 +481,8 @@ func (n *node) settings(img *raft.Image, topic string) *replica.Settings {
 	s := &replica.Settings{MaxMessageBytes: 10_000, Codec: uncompressed, TimestampBeforeMaxMillis: math.MaxInt64, TimestampAfterMaxMillis: math.MaxInt64}
 	c := img.TopicConfig(topic)
 	s.Engine.SegmentBytes = 64 << 10
-	s.Engine.FlushMillis = 300
+	s.Engine.Caching, s.Engine.CachedMillis = c[config.WriteCaching] == "true" && img.Level >= raft.CachingLevel, 300
 	s.LeaderThrottled, s.FollowerThrottled = everyReplica, everyReplica
-	if v, err := strconv.ParseInt(c["flush.messages"], 10, 64); err == nil {
-		s.Engine.FlushMessages = v
-	}
 	if v, err := strconv.ParseInt(c["delete.retention.ms"], 10, 64); err == nil {
 		s.Engine.DeleteRetentionMillis = v
 	}
@@ -535,11 +533,10 @@ func (n *node) announceStop() {
 // close ends the process cleanly.
 func (n *node) close() {
 	ctx := context.Background()
-	boot, _ := n.disk.BootID()
 	err := n.store.Close(ctx)
 	n.e, n.store = nil, nil
 	if err == nil && !(n.comparison.unclean && n.set.ElectableUncompared()) {
-		n.writeRegistration(membership.Registration{BrokerEpoch: n.epoch, BootID: boot, CleanStop: true})
+		n.writeRegistration(membership.Registration{BrokerEpoch: n.epoch, CleanStop: true})
 	}
 	if n.powerIsOut() {
 		n.crash(true)

@@ -8,10 +8,6 @@ import (
 // register is what the broker does before anything else: see Register in broker/cluster/membership.
 func (n *node) register() {
 	last := n.readRegistration()
-	boot, err := n.disk.BootID()
-	if err != nil {
-		return
-	}
 	img := n.w.log.At(n.seen)
 	cmd := raft.RegisterBrokerV2{
 		RegisterBroker: raft.RegisterBroker{
@@ -25,28 +21,24 @@ func (n *node) register() {
 	} else if n.w.plan.racks != nil {
 		cmd.Rack = n.w.plan.racks[n.id-1]
 	}
-	stop := last.Stop(img, n.id, n.directory, boot)
-	if err := membership.NameLosses(&cmd, img, n.store, stop); err != nil {
+	if err := membership.NameLosses(&cmd, img, n.store); err != nil {
 		n.failed("losses", err)
 		return
 	}
-	n.comparison.registering(n, img, &cmd, stop)
-	if last == nil {
-		n.writeRegistration(membership.Registration{BrokerEpoch: -1, BootID: boot})
-	}
-	n.tryRegister(cmd, boot)
+	n.comparison.registering(n, img, &cmd, last.StoppedCleanly(img, n.id))
+	n.tryRegister(cmd)
 }
 
-func (n *node) tryRegister(cmd raft.RegisterBrokerV2, boot string) {
+func (n *node) tryRegister(cmd raft.RegisterBrokerV2) {
 	n.propose(cmd, func(r raft.Result, err error) {
 		switch {
 		case err != nil:
-			n.after(n.w.between(20*ms, 100*ms), func() { n.tryRegister(cmd, boot) })
+			n.after(n.w.between(20*ms, 100*ms), func() { n.tryRegister(cmd) })
 			return
 		case r.Code != raft.OK:
 			n.w.fail("node %d: registration: %v", n.id, r.Err())
 		}
-		if n.writeRegistration(membership.Registration{BrokerEpoch: r.Value, BootID: boot}); n.ending {
+		if n.writeRegistration(membership.Registration{BrokerEpoch: r.Value}); n.ending {
 			return
 		}
 		if err := n.store.Registered(); err != nil {

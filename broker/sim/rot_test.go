@@ -14,7 +14,7 @@ import (
 // records, so that nothing may be lost: whoever leads with the bad copy, or begins without it, has to heal it or make way. An
 // operator replaces the disk in the end, unless the plan waits for the healing.
 func (w *world) rot(n *node) {
-	if w.rotten() && !n.rotten || !w.ledger.spare(n, true) {
+	if w.rotten() && !n.rotten || !w.ledger.spare(n) {
 		return
 	}
 	files := n.files(dataDir, "*.log", nil)
@@ -30,7 +30,7 @@ func (w *world) rot(n *node) {
 			return
 		}
 		w.kill(n) // otherwise it might acknowledge the damaged commit later, as the only replica in sync
-		w.ledger.taint(n, true)
+		w.ledger.taint(n)
 	}
 	info, err := n.disk.Stat(name)
 	if path.Ext(name) != ".log" { // the flips meet the part that is written
@@ -73,7 +73,7 @@ func (w *world) expose(n *node) {
 		return
 	}
 	o := w.nodes[w.rng.IntN(len(w.nodes))]
-	if !n.awake() || n.set == nil || o == n || !w.ledger.spare(o, true) {
+	if !n.awake() || n.set == nil || o == n || !w.ledger.spare(o) {
 		w.after(time.Second, func() { w.expose(n) })
 		return
 	}

@@ -18,7 +18,7 @@ func TestSimulationNoticesEveryMissingRuleOfSeveralDisks(t *testing.T) {
 		{"log served before its entry", &disabledrules.ServeBeforeEntry, "a mount is missing"},
 		{"missing replica created elsewhere", &disabledrules.MissingBeginsEmpty, "a mount is missing"},
 		{"offline replica keeps its roles", &disabledrules.OfflineKeepsRoles, "a disk fails"},
-		{"absent disk trusted after a power cut", &disabledrules.AbsenceForgiven, "a disk misses the start after a power cut"},
+		{"absent disk trusted after a power cut", &disabledrules.DoubtForgotten, "a disk misses the start after a power cut"},
 		{"offline replica not awaited", &disabledrules.OfflineNotAwaited, "the only other replica of lost writes is offline"},
 		{"replica of a removed disk stays eligible", &disabledrules.RemovedStaysInSync, "a disk is given up"},
 		{"old copy of a disk trusted", &disabledrules.OldCopyTrusted, "a disk is reverted to a snapshot"},

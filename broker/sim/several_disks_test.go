@@ -159,9 +159,10 @@ var diskStories = map[string]func() string{
 		})
 	},
 	"a disk misses the start after a power cut": func() string {
-		return tell(topicPlan{rf: 2, minISR: 2, relaxed: true}, func(s story) {
+		return tell(topicPlan{rf: 2, minISR: 2, caching: true}, func(s story) {
+			s.d.disk.SetFaults(func(simdisk.Op) simdisk.Fault { return simdisk.Fault{Delay: 1 << 30} })
 			s.await("unflushed records", func() bool { return s.n.replica(s.p).Log().DurableEnd() < s.p.end })
-			s.ledger.taint(s.n, false)
+			s.d.disk.SetFaults(nil)
 			s.stopBoth(func() {
 				s.n.crash(false)
 				for _, d := range s.n.disks() {
@@ -189,7 +190,7 @@ var diskStories = map[string]func() string{
 				s.fail("no progress in the story: the WAL cannot lose its last commits: %v", err)
 			}
 			s.noteRotten(short)
-			s.ledger.taint(short, true)
+			s.ledger.taint(short)
 			s.unmount(s.n, s.d)
 			s.start(s.n)
 			s.start(short)

@@ -96,7 +96,7 @@ func transactional(p *plan) {
 	p.faults = []fault{killed, killed, powerCut, powerCut, blackout, started, started, started, split, split, mended, mended, mended, mended, frozen, frozen, slowDisk, streamsCut, electionStorm, electionStorm, electionStorm, stopped, reassigned, wiped, slowLink, newController}
 	p.topics = p.topics[:1]
 	t := p.topics[0]
-	t.partitions, t.rf, t.minISR, t.relaxed, t.unclean, t.cleanup = 2, 3, 2, false, false, ""
+	t.partitions, t.rf, t.minISR, t.caching, t.unclean, t.cleanup = 2, 3, 2, false, false, ""
 }
 
 // hasty is transactions that end while their partitions still ask whether they may begin.
@@ -124,7 +124,7 @@ func lingering(p *plan) {
 func TestTransactions(t *testing.T) {
 	all := runSeeds(t, *txnSeeds, func(seed uint64) []func(*plan) {
 		shape := []func(*plan){hasty, transactional, belated, hasty, transactional, lingering}[seed%6]
-		return []func(*plan){shape, func(p *plan) { p.topics[0].relaxed = seed%5 == 1 }}
+		return []func(*plan){shape, func(p *plan) { p.topics[0].caching = seed%5 == 1 }}
 	})
 	if !testseed.Replaying() && (all.transactions == 0 || all.outputs == 0) {
 		t.Error("no transaction was committed, or none with an input")
@@ -140,7 +140,7 @@ func grouped(p *plan) {
 	p.faults = []fault{killed, killed, powerCut, powerCut, blackout, started, started, started, split, split, mended, mended, mended, mended, frozen, frozen, slowDisk, streamsCut, electionStorm, electionStorm, electionStorm, stopped, reassigned, slowLink, newController, refusedWrite, fullDisk, growth}
 	p.topics = p.topics[:1]
 	t := p.topics[0]
-	t.partitions, t.rf, t.minISR, t.relaxed, t.unclean, t.cleanup = 3, 3, 2, false, false, ""
+	t.partitions, t.rf, t.minISR, t.caching, t.unclean, t.cleanup = 3, 3, 2, false, false, ""
 }
 
 // restless is groups whose leaders change all the time, and hear of that late.

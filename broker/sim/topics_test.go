@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
+	"strconv"
 
+	"millrace/broker/config"
 	"millrace/broker/replica"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -44,42 +45,11 @@ func (w *world) alter(c raft.ConfigChange) {
 	w.log.Commit(raft.AlterConfigs{Resources: []raft.ConfigChange{c}})
 }
 
-// relax changes whether a topic acknowledges before the flush.
-func (w *world) relax() {
+// toggleCaching turns write.caching of a topic on or off.
+func (w *world) toggleCaching() {
 	t := w.plan.topics[w.rng.IntN(len(w.plan.topics))]
-	if w.log.Head().TopicConfig(t.name)["flush.messages"] != relaxed {
-		t.relaxed = true
-		for _, n := range w.nodes {
-			n.cancelCuts() // a cut that is to come would not spare the topic's last copy
-		}
-		w.set(t, "flush.messages", relaxed)
-		return
-	}
-	w.set(t, "flush.messages", "1")
-	w.tighten(t, w.log.Head().Index)
-}
-
-// tighten takes a topic for one that loses nothing once every node has followed the change for a while.
-func (w *world) tighten(t *topicPlan, since uint64) {
-	follows := func() (incs []int) {
-		for _, n := range w.nodes {
-			if n.awake() && n.set != nil && w.log.At(n.follows).Index >= since {
-				incs = append(incs, n.inc)
-			}
-		}
-		return incs
-	}
-	before := follows()
-	w.after(time.Second, func() {
-		switch {
-		case w.log.Head().TopicConfig(t.name)["flush.messages"] == relaxed:
-		case len(before) == len(w.nodes) && slices.Equal(before, follows()):
-			w.tracef("%s has flushed everything", t.name)
-			t.relaxed = false
-		default:
-			w.tighten(t, since)
-		}
-	})
+	t.caching = true
+	w.set(t, config.WriteCaching, strconv.FormatBool(w.log.Head().TopicConfig(t.name)[config.WriteCaching] != "true"))
 }
 
 // recreate deletes a topic under its clients, and creates another one with its name.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/config"
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/broker/tier/store/simstore"
@@ -123,7 +124,7 @@ type topicPlan struct {
 	partitions int
 	rf         int
 	minISR     int
-	relaxed    bool // flush.messages is above 1, or was, and somebody may still have records that are not flushed
+	caching    bool // write.caching is on, or was
 	unclean    bool
 	cleanup    string  // cleanup.policy: "delete" what is more than some segments, "compact", or "" for neither
 	internal   bool    // clients neither write to it nor read it
@@ -134,9 +135,6 @@ type topicPlan struct {
 
 // tiered reports whether the topic is tiered in a run that has a store.
 func (t *topicPlan) tiered() bool { return !t.internal && !t.local }
-
-// relaxed is the flush.messages of a topic that acknowledges before the flush.
-const relaxed = "1000"
 
 // stats prove that a run met what it claims to test.
 type stats struct {
@@ -151,6 +149,7 @@ type stats struct {
 	deletions, deleted                      int
 	rotten, damaged, closed                 int // files with flipped bits; processes that found them, or did not begin with them
 	spliced, rebuilt, cured                 int // ranges that were healed; replicas that were emptied; disks that were whole again in the end
+	cachedCrashes, cachedLost               int // crashes of all replicas of a caching partition, and those that took records
 	shortened, yielded                      int // WALs that lost their last commits; elected replicas that handed the lead to a longer log
 	back, unavailable                       int // partitions that accepted records beside a silent replica; those that should have
 	held                                    int // waits for a turn
@@ -200,6 +199,7 @@ func (s *stats) add(o stats) {
 	s.rotten += o.rotten
 	s.given += o.given
 	s.back, s.held = s.back+o.back, s.held+o.held
+	s.cachedCrashes, s.cachedLost = s.cachedCrashes+o.cachedCrashes, s.cachedLost+o.cachedLost
 	s.shortened, s.yielded = s.shortened+o.shortened, s.yielded+o.yielded
 	s.spliced, s.rebuilt, s.cured = s.spliced+o.spliced, s.rebuilt+o.rebuilt, s.cured+o.cured
 	s.damaged += o.damaged
@@ -263,7 +263,7 @@ func (w *world) draw() {
 		t := &topicPlan{name: fmt.Sprintf("t%d", i), partitions: 1 + r.IntN(2)}
 		t.rf = min(p.nodes, []int{3, 3, 3, 3, 2, 1}[r.IntN(6)])
 		t.minISR = min(t.rf, 1+r.IntN(2))
-		t.relaxed = r.IntN(4) == 0
+		t.caching = r.IntN(4) == 0
 		t.unclean = r.IntN(8) == 0
 		t.cleanup = []string{"delete", "compact", "", "", "", "", "", ""}[r.IntN(8)]
 		p.topics = append(p.topics, t)
@@ -367,8 +367,8 @@ func (w *world) create(t *topicPlan) {
 	id := raft.UUID{byte(w.next()), byte(w.ids >> 8), 1}
 	a := w.place(t)
 	c := map[string]string{"min.insync.replicas": fmt.Sprint(t.minISR), "cleanup.policy": t.cleanup}
-	if t.relaxed {
-		c["flush.messages"] = relaxed
+	if t.caching {
+		c[config.WriteCaching] = "true"
 	}
 	if t.unclean {
 		c["unclean.leader.election.enable"] = "true"

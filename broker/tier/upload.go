@@ -81,7 +81,7 @@ func (m *Manager) considerUpload(l *leader, p *replica.Partition) {
 
 // uploadEnd returns the offset up to which records should be uploaded now, or 0.
 func (m *Manager) uploadEnd(l *leader, p *replica.Partition) int64 {
-	from, limit := l.end(), p.LastStableOffset()
+	from, limit := l.end(), p.Flushed(p.LastStableOffset())
 	switch {
 	case limit <= from, len(l.pending) >= pendingMax, m.copyDisabled(l), m.env.Elapsed() < l.pausedUntil:
 		return 0

@@ -201,7 +201,7 @@ func (d *Dirs) Close(ctx context.Context) error {
 	d.endStamps()
 	d.each(d.opened()[1:], func(dir *Dir) {
 		if err := dir.close(ctx); err != nil {
-			d.o.Logger.Warn("data directory not closed cleanly: its next start counts as after a power cut", "dir", dir.path, "error", err)
+			d.o.Logger.Warn("data directory not closed cleanly", "dir", dir.path, "error", err)
 			d.setState(dir, format.DirSuspect)
 		}
 	})

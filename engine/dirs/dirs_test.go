@@ -18,7 +18,7 @@ import (
 // threeDisks returns a node with one partition of topic 1 on each of three disks.
 func threeDisks(t *testing.T) *node {
 	n := newNode(t, "/a", "/b", "/c")
-	n.start(Killed)
+	n.start()
 	must.OK(n.t, n.CreateLogs(specs(1, 3)))
 	n.wantLayout("/a online 1; /b online 1; /c online 1; ")
 	return n
@@ -26,7 +26,7 @@ func threeDisks(t *testing.T) *node {
 
 func TestOneDirectoryStaysAsEarlierVersionsKnowItUntilOthersMayJoin(t *testing.T) {
 	n := newNode(t, "/b")
-	n.start(Killed)
+	n.start()
 	must.OK(n.t, n.CreateLogs(specs(1, 4)))
 	n.paths = []string{"/a", "/b", "/c"}
 	must.OK(n.t, n.open())
@@ -35,7 +35,7 @@ func TestOneDirectoryStaysAsEarlierVersionsKnowItUntilOthersMayJoin(t *testing.T
 	if home := look(n.disk("/b"), "/b"); home.meta.Features != 0 || home.has(format.TableName) || n.disk("/a").Ops() > 0 {
 		t.Fatalf("the disks have changed: %+v", home.meta)
 	}
-	n.start(Killed)
+	n.start()
 	must.OK(n.t, n.CreateLogs(specs(2, 4)))
 	n.wantLayout("/b online 5; /a online 2; /c online 1; ")
 	for _, path := range n.paths {
@@ -67,7 +67,7 @@ func TestDirectoriesAreKnownByTheirIDs(t *testing.T) {
 	a, c := n.disk("/a"), n.disk("/c")
 	must.OK(n.t, errors.Join(a.RenameFolder("/a", "/c"), c.RenameFolder("/c", "/a")))
 	n.disks["/a"], n.disks["/c"] = c, a
-	if losses := n.start(Killed); len(losses.Damaged) > 0 || n.Where(key(1, 0)).Path() != "/c" || !n.Where(key(1, 0)).IsHome() {
+	if losses := n.start(); len(losses.Damaged) > 0 || n.Where(key(1, 0)).Path() != "/c" || !n.Where(key(1, 0)).IsHome() {
 		t.Errorf("after a swap: %s, %+v", n.layout(), losses)
 	}
 }
@@ -97,7 +97,7 @@ func TestMissingDirectoryIsNeitherFormattedNorReplaced(t *testing.T) {
 	n.stop()
 	b := n.disks["/b"]
 	n.disks["/b"], n.paths = nil, append(n.paths, "/d")
-	if losses := n.start(CleanStop); len(losses.Damaged) > 0 || !n.Has(key(1, 1)) || n.log(key(1, 1)) != nil {
+	if losses := n.start(); len(losses.Damaged) > 0 || !n.Has(key(1, 1)) || n.log(key(1, 1)) != nil {
 		t.Fatalf("without the disk: %+v", losses)
 	}
 	must.OK(n.t, n.CreateLogs(specs(2, 2)))
@@ -106,55 +106,32 @@ func TestMissingDirectoryIsNeitherFormattedNorReplaced(t *testing.T) {
 		t.Error("an empty path was written to")
 	}
 	n.disks["/b"] = b
-	n.start(Killed)
+	n.start()
 	n.wantLayout("/a online 2; /b online 1; /c online 2; /d online 0; ")
 	if end := n.log(key(1, 1)).AppendedEnd(); end != 3 {
 		t.Errorf("the log ends at %d", end)
 	}
 	n.paths = n.paths[:3]
-	n.start(Killed)
+	n.start()
 	n.wantLayout("/a online 2; /b online 1; /c online 2; ")
 }
 
-func TestUnflushedRecordsCountAsLostAfterAFailureOrAnUncleanAbsence(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		end  func(*node)
-		lost bool
-	}{
-		{"killed", func(*node) {}, false},
-		{"failed", func(n *node) {
-			n.disk("/b").SetFaults(func(simdisk.Op) simdisk.Fault { return simdisk.Fault{Err: syscall.EIO} })
-			must.OK(n.t, n.CreateLogs(specs(2, 3)))
-			n.wantLayout("/a online 3; /b failed 1; /c online 2; ")
-			n.disk("/b").SetFaults(nil)
-		}, true},
-		{"absent after a power cut", func(n *node) { n.absent(PowerLost) }, true},
-		{"absent after a clean stop", func(n *node) { n.absent(CleanStop); n.absent(PowerLost) }, false},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			n := threeDisks(t)
-			for i, dir := range n.List() {
-				n.log(key(1, i)).SetConfig(engine.LogConfig{FlushMessages: 100})
-				dir.e.StepClock()
-			}
-			c.end(n)
-			if got := n.start(Killed).Unflushed; c.lost != slices.Equal(got, []Key{key(1, 1)}) || len(got) > 1 {
-				t.Errorf("reported: %v", got)
-			}
-			if got := n.start(Killed).Unflushed; got != nil {
-				t.Errorf("reported again: %v", got)
-			}
-		})
+func TestCachingLogStaysInDoubtWhileItsDiskIsAbsent(t *testing.T) {
+	n := threeDisks(t)
+	n.log(key(1, 1)).SetConfig(engine.LogConfig{Caching: true})
+	n.List()[1].e.StepClock()
+	n.absent()
+	if n.start(); !n.log(key(1, 1)).InDoubt() || n.log(key(1, 0)).InDoubt() {
+		t.Error("only the caching log must be in doubt")
 	}
 }
 
 // absent starts the node once without the disk /b.
-func (n *node) absent(last Stop) {
+func (n *node) absent() {
 	n.kill()
 	b := n.disks["/b"]
 	n.disks["/b"] = nil
-	n.start(last)
+	n.start()
 	n.kill()
 	n.disks["/b"] = b
 }
@@ -168,12 +145,12 @@ func TestRemovedDirectoryIsReportedUntilARegistrationAndNeverReturns(t *testing.
 	n.stop()
 	must.OK(n.t, Remove(n.disk("/a"), "/a", id))
 	must.OK(n.t, n.open()) // a start that ends before its registration
-	if losses := n.start(CleanStop); !slices.Equal(losses.Damaged, []Key{key(1, 1)}) || n.Has(key(1, 1)) {
+	if losses := n.start(); !slices.Equal(losses.Damaged, []Key{key(1, 1)}) || n.Has(key(1, 1)) {
 		t.Fatalf("reported: %+v", losses)
 	}
 	n.wantLayout("/a online 1; /b removed 0; /c online 1; /b unused 0; ")
 	n.disks["/b"] = nil
-	if losses := n.start(Killed); losses.Damaged != nil {
+	if losses := n.start(); losses.Damaged != nil {
 		t.Fatalf("reported again: %+v", losses)
 	}
 	n.wantLayout("/a online 1; /b removed 0; /c online 1; /b online 0; ")
@@ -190,7 +167,7 @@ func TestLostTableIsMadeAgainOnlyFromAllDirectories(t *testing.T) {
 	}
 	n.disks["/b"] = b
 	must.OK(n.t, n.open())
-	if losses := n.start(Killed); !losses.Unknown {
+	if losses := n.start(); !losses.Unknown {
 		t.Errorf("reported: %+v", losses)
 	}
 	n.wantLayout("/a online 1; /b online 1; /c online 1; ")
@@ -202,7 +179,7 @@ func TestNewHomeAdoptsReleasedDirectories(t *testing.T) {
 	n.kill()
 	n.disks["/a"] = nil
 	must.OK(n.t, errors.Join(Release(n.disk("/b"), "/b"), Release(n.disk("/c"), "/c")))
-	n.start(Killed)
+	n.start()
 	n.wantLayout("/a online 0; /b online 1; /c online 1; ")
 	if home := n.Home().DirectoryID(); home == old || look(n.disk("/b"), "/b").meta.Home != home {
 		t.Error("the adopted directory does not name a new home")
@@ -265,7 +242,7 @@ func TestMoveFollowsTruncationsAndDeletionsAndCopiesLargeBatches(t *testing.T) {
 	must.OK(n.t, n.log(k).SetLogStart(4))
 	want := n.content(k)
 	must.OK(n.t, n.finishMoves())
-	n.start(Killed)
+	n.start()
 	if n.wantLayout("/a online 1; /b online 0; /c online 2; "); n.content(k) != want || n.copies(k) != 1 {
 		t.Errorf("the moved log differs, or has %d copies", n.copies(k))
 	}
@@ -305,7 +282,7 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 	for _, path := range []string{"/a", "/b"} {
 		for at, cut := uint64(1), true; cut; at++ {
 			n := newNode(t, "/a")
-			n.start(Killed)
+			n.start()
 			must.OK(n.t, n.CreateLogs(specs(1, 2)))
 			n.write(k, 1, 10, 1000)
 			want := n.content(k)
@@ -322,7 +299,7 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 			for _, d := range []*simdisk.Disk{n.disk("/a"), n.disk("/b")} {
 				d.Crash(d.RandomPolicy())
 			}
-			if losses := n.start(PowerLost); losses.Damaged != nil || losses.Unknown {
+			if losses := n.start(); losses.Damaged != nil || losses.Unknown {
 				t.Fatalf("%s, operation %d: %+v", path, at, losses)
 			}
 			must.OK(n.t, n.finishMoves())
@@ -362,11 +339,11 @@ func TestMoveKeepsLocalStartEpochsAndProducers(t *testing.T) {
 	n.Copy(10_000)
 	must.OK(n.t, n.log(k).SetLocalStart(25))
 	must.OK(n.t, n.finishMoves())
-	n.start(Killed)
+	n.start()
 	n.wantLayout("/a online 1; /b online 0; /c online 2; ")
 	l := n.log(k)
 	_, err := l.ReadCopy(25, 41, 1<<20)
-	if _, end := l.EndOffsetForEpoch(1); err != nil || l.LogStartOffset() != 0 || l.LocalStart() != 25 || l.LocalRun() != 9 || l.AppendedEnd() != 41 || end != 1 || !l.KnowsProducer(7) {
+	if _, end := l.EndOffsetForEpoch(1); err != nil || l.LogStartOffset() != 0 || l.LocalStart() != 25 || l.LocalRun() != 9 || l.AppendedEnd() != 41 || end != 1 || l.TakesOnTrust(&batch.Header{ProducerID: 7}) {
 		t.Errorf("offsets %d/%d/%d, run %d, epoch 1 ends at %d, producers %v: %v", l.LogStartOffset(), l.LocalStart(), l.AppendedEnd(), l.LocalRun(), end, l.Producers(), err)
 	}
 }
@@ -382,7 +359,7 @@ func (d sizedDisk) Statfs(string) (free, total int64, err error) { return *d.fre
 func TestMovesAndNewReplicasRespectFreeSpace(t *testing.T) {
 	n, free := newNode(t, "/a", "/b"), map[string]*int64{"/a": new(int64(1 << 30)), "/b": new(int64(1 << 27))}
 	n.wrap = func(path string, fsys disk.FS) disk.FS { return sizedDisk{fsys, free[path]} }
-	n.start(Killed)
+	n.start()
 	must.OK(t, n.CreateLogs(specs(1, 2)))
 	n.wantLayout("/a online 2; /b online 0; ")
 	n.write(key(1, 0), 1, 10, 1000)

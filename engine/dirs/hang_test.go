@@ -99,7 +99,7 @@ func TestNodeStartsWithoutADiskThatHangs(t *testing.T) {
 				}
 				return fsys
 			}
-			if losses := n.start(CleanStop); len(losses.Damaged) > 0 {
+			if losses := n.start(); len(losses.Damaged) > 0 {
 				t.Errorf("lost: %v", losses.Damaged)
 			}
 			n.wantLayout("/a online 1; /b " + string(condition) + " 1; /c online 1; ")
@@ -107,7 +107,7 @@ func TestNodeStartsWithoutADiskThatHangs(t *testing.T) {
 				t.Errorf("the reason is %q", s.Reason)
 			}
 			n.wrap = nil
-			n.start(Killed)
+			n.start()
 			if n.content(key(1, 1)) != want {
 				t.Error("the replica has other records after its disk is back")
 			}

@@ -17,7 +17,7 @@ func TestAnUnfinishedMoveThatReplacesALogCountsAsRepaired(t *testing.T) {
 	id := n.List()[1].id
 	n.stop()
 	must.OK(t, Remove(n.disk("/a"), "/a", id))
-	n.start(CleanStop)
+	n.start()
 	if l := n.log(k); l == nil || l.AppendedEnd() >= 20 || !slices.Equal(n.Repaired(), []*engine.Log{l}) {
 		t.Errorf("log %v; repaired: %v", l, n.Repaired())
 	}

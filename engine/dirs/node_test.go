@@ -66,11 +66,11 @@ func (n *node) open() (err error) {
 }
 
 // start does what a broker does up to its registration, and returns what that reports.
-func (n *node) start(last Stop) Losses {
+func (n *node) start() Losses {
 	n.t.Helper()
 	must.OK(n.t, n.open())
 	must.OK(n.t, n.Grow(true))
-	losses, err := n.Losses(last)
+	losses, err := n.Losses()
 	must.OK(n.t, err)
 	must.OK(n.t, n.Registered())
 	must.OK(n.t, n.Tidy())

@@ -14,7 +14,7 @@ const secondStamps = "/b/" + format.StampsName
 // stampedNode returns a running node with two replicas on each of two disks, and the replicas on the second.
 func stampedNode(t *testing.T) (*node, []Key) {
 	n := newNode(t, "/a", "/b")
-	n.start(CleanStop)
+	n.start()
 	must.OK(t, n.CreateLogs(specs(1, 4)))
 	return n, slices.DeleteFunc(n.Keys(), func(k Key) bool { return n.Where(k).IsHome() })
 }
@@ -29,7 +29,7 @@ func (n *node) snapshot() (revert func()) {
 func TestReplicasOfAnOldCopyAreReportedUntilTheClusterKnows(t *testing.T) {
 	for name, goOn := range map[string]func(*node){
 		"a stop":               func(n *node) { n.stop() },
-		"a start":              func(n *node) { n.start(Killed); n.kill() },
+		"a start":              func(n *node) { n.start(); n.kill() },
 		"some time and a kill": func(n *node) { n.raiseStamps(); n.kill() },
 	} {
 		n, second := stampedNode(t)
@@ -38,10 +38,10 @@ func TestReplicasOfAnOldCopyAreReportedUntilTheClusterKnows(t *testing.T) {
 		revert()
 		must.OK(t, n.open())
 		n.stop() // before a registration
-		if lost := n.start(CleanStop).Damaged; len(second) != 2 || !slices.Equal(lost, second) || len(n.Repaired()) != 2 || n.log(second[0]) == nil {
+		if lost := n.start().Damaged; len(second) != 2 || !slices.Equal(lost, second) || len(n.Repaired()) != 2 || n.log(second[0]) == nil {
 			t.Errorf("after %s: %v are reported, want %v, with their logs in service", name, lost, second)
 		}
-		if lost := n.start(Killed).Damaged; len(lost) > 0 {
+		if lost := n.start().Damaged; len(lost) > 0 {
 			t.Errorf("after %s: %v are reported again", name, lost)
 		}
 	}
@@ -51,7 +51,7 @@ func TestCopyFromBeforeTheFirstStampIsOld(t *testing.T) {
 	n, second := stampedNode(t)
 	n.stop()
 	must.OK(t, n.disk("/b").Remove(secondStamps))
-	if lost := n.start(CleanStop).Damaged; !slices.Equal(lost, second) {
+	if lost := n.start().Damaged; !slices.Equal(lost, second) {
 		t.Errorf("%v are reported, want %v", lost, second)
 	}
 }
@@ -66,14 +66,14 @@ func TestCurrentDirectoryIsNoOldCopy(t *testing.T) {
 			n.stop()
 			b := n.disks["/b"]
 			n.disks["/b"] = nil
-			n.start(CleanStop)
+			n.start()
 			n.stop()
 			n.disks["/b"] = b
 		},
 	} {
 		n, _ := stampedNode(t)
 		happen(n)
-		if lost := n.start(Killed).Damaged; len(lost) > 0 {
+		if lost := n.start().Damaged; len(lost) > 0 {
 			t.Errorf("after %s: %v are reported", name, lost)
 		}
 	}

@@ -27,16 +27,16 @@ var AnyHome = ID{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xf
 // ErrBadTable means that the table is damaged.
 var ErrBadTable = errors.New("the table of data directories is damaged")
 
-// DirState says how far a directory's unflushed records can be trusted.
+// DirState says whether a directory is in service.
 type DirState string
 
 // The states of a directory.
 const (
-	// DirInUse: the node's last registration included the directory, so the note of that registration holds for it.
+	// DirInUse: the node's last registration included the directory.
 	DirInUse DirState = "in use"
-	// DirParked: the directory was closed cleanly, and the node has started without it since.
+	// DirParked: the directory was closed cleanly, and a release before 0.9.0 has started without it since.
 	DirParked DirState = "parked"
-	// DirSuspect: the directory has failed, or was missing after an unclean stop. It counts as after a power cut.
+	// DirSuspect: the directory has failed, or was not closed cleanly.
 	DirSuspect DirState = "suspect"
 	// DirRemoved: an operator has given the directory up. Its id is never accepted again.
 	DirRemoved DirState = "removed"

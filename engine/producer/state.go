@@ -137,6 +137,20 @@ func (s *State) Check(h batch.Header, leaderEpoch int32, a *Admission) (Verdict,
 	return Verdict{}, nil
 }
 
+// SkipsLoss reports whether a batch leaves a gap that may consist of acknowledged batches which the log has lost at an offset.
+// Refusing the batch would bring none of them back, and librdkafka would end with a fatal error.
+func (s *State) SkipsLoss(h *batch.Header, lostAt int64) bool {
+	e := s.entries[h.ProducerID]
+	if e == nil || e.count == 0 || e.last.lastOffset >= lostAt || e.txnFirstOffset >= 0 || h.IsTransactional() {
+		return false
+	}
+	if h.ProducerEpoch != e.epoch {
+		return h.ProducerEpoch > e.epoch && h.BaseSequence != 0
+	}
+	gap := (h.BaseSequence - nextSeq(e.lastSeq())) & math.MaxInt32
+	return gap > 0 && gap < math.MaxInt32/2
+}
+
 // find returns the batch that h repeats, or nil.
 func (e *entry) find(h *batch.Header) *sentBatch {
 	if h.ProducerEpoch != e.epoch {

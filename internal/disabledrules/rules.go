@@ -41,16 +41,12 @@ const (
 	NoRecoveryFlush = false
 	// AckOutOfOrder: a group is done as soon as it is durable itself.
 	AckOutOfOrder = false
-	// DsyncIsFlush: RWF_DSYNC is taken for a flush of what was written before.
-	DsyncIsFlush = false
 	// CountParts: recovery takes the parts of a batch for a whole one.
 	CountParts = false
 	// PadInPlace: the mover writes over blocks that in-place records need.
 	PadInPlace = false
 	// OrphanInPlace: recovery takes files that only in-place records need for orphans.
 	OrphanInPlace = false
-	// SweepAll: a sweep is taken for a flush of what was written after it began.
-	SweepAll = false
 )
 
 // Damaged segments.
@@ -109,8 +105,6 @@ const (
 	OldCopyTrusted = false
 	// MissingBeginsEmpty: a replica whose directory is missing is created again in another one.
 	MissingBeginsEmpty = false
-	// AbsenceForgiven: a directory that missed the start after a power cut is trusted when it returns.
-	AbsenceForgiven = false
 	// RemovedStaysInSync: the replicas of a directory that was given up begin anew without leaving ISR and ELR.
 	RemovedStaysInSync = false
 	// CopyIgnoresTruncation: a future log keeps records that its source has lost by a truncation.
@@ -142,8 +136,6 @@ const (
 	NoControllerEpoch = false
 	// NoDirectoryID: a broker with an empty directory stays in the ISRs that it had with its old directory.
 	NoDirectoryID = false
-	// PowerLossForgiven: a broker that lost unflushed records stays in the ISR of topics that acknowledge before the flush.
-	PowerLossForgiven = false
 	// LeadUncompared: a replica leads with a log from the disk that it has not compared with any other.
 	LeadUncompared = false
 	// OfflineNotAwaited: an elected replica does not wait for an eligible one whose disk is offline.
@@ -224,4 +216,14 @@ const (
 	RebuildUnverified = false
 	// RebuildInSync: a replica gives up its records while it may still be elected.
 	RebuildInSync = false
+	// DoubtForgotten: a log that may have lost cached records counts as complete.
+	DoubtForgotten = false
+	// CachedForEver: a caching log acknowledges from memory however long its flushes take.
+	CachedForEver = false
+	// LastCopyCached: a leader that is alone in the ISR acknowledges acks=all from memory.
+	LastCopyCached = false
+	// TransactionsCached: a caching log acknowledges transactional batches and markers from memory.
+	TransactionsCached = false
+	// JoinFromMemory: a follower joins the ISR, and so may end a reassignment, with records that it has not flushed.
+	JoinFromMemory = false
 )

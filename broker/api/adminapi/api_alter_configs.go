@@ -139,14 +139,16 @@ func (h *Handlers) alterResource(ctx context.Context, a *alteration, validateOnl
 			return err
 		}
 		var c config.Change
-		if c, err = h.changeOf(img, res, a); err != nil || validateOnly {
+		if c, err = h.changeOf(img, res, a); err != nil {
+			return err
+		}
+		if err = checkCaching(img, res, c.Set); err != nil || validateOnly {
 			return err
 		}
 		err = h.view.Propose(ctx, raft.AlterConfigs{Resources: []raft.ConfigChange{{
 			Resource: res, Replace: a.replace, Set: c.Set, Delete: c.Delete, Expect: c.Expect, ExpectAbsent: c.ExpectAbsent,
 		}}})
 		if err == nil {
-			h.warnUnflushed(a.name, c.Set)
 			h.logOmitted(a, img.Config(res), c.Set)
 		}
 		if err == nil && a.kind == kmsg.ConfigResourceTypeBroker {
@@ -328,12 +330,4 @@ func (h *Handlers) checkSharedSettings(ops []config.Alteration) error {
 		}
 	}
 	return nil
-}
-
-// warnUnflushed logs a warning if new settings allow acknowledgements before the flush. Users of Kafka may set
-// flush.messages to lose fewer records, but here it has the opposite effect.
-func (h *Handlers) warnUnflushed(name string, set map[string]string) {
-	if config.AcksBeforeFlush(set) {
-		h.log.Warn("flush.messages above 1: records are acknowledged before they are flushed, and a power failure may lose them; with 1, the default, they are flushed first", "name", name)
-	}
 }

@@ -92,7 +92,6 @@ func (h *Handlers) CreateTopics(ctx context.Context, rc *request.Context, req *k
 		if err == nil {
 			r.TopicID = t.ID
 			created = append(created, r.Topic)
-			h.warnUnflushed(r.Topic, t.Configs)
 			return
 		}
 		r.ErrorCode, r.ErrorMessage = request.Outcome(err)
@@ -231,7 +230,11 @@ func (h *Handlers) newTopicConfigs(q *kmsg.CreateTopicsRequestTopic) (map[string
 		at[c.Name] = len(ops)
 		ops = append(ops, config.Alteration{Name: c.Name, Op: config.OpSet, Value: c.Value})
 	}
-	change, err := h.alterTopic(h.view.Image(), q.Topic, nil, nil, ops)
+	img := h.view.Image()
+	change, err := h.alterTopic(img, q.Topic, nil, nil, ops)
+	if err == nil {
+		err = checkCaching(img, raft.ConfigResource{Type: raft.ConfigTopic, Name: q.Topic}, change.Values)
+	}
 	if err != nil {
 		return nil, err
 	}

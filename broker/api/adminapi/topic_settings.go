@@ -1,6 +1,9 @@
 package adminapi
 
 import (
+	"cmp"
+	"strings"
+
 	"millrace/broker/config"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
@@ -26,4 +29,15 @@ func (h *Handlers) alterTopic(img *raft.Image, topic string, stored, base map[st
 		c.ExpectTier(stored)
 	}
 	return c, config.CheckTierChange(h.conf.Topic(stored).Tier, after)
+}
+
+// checkCaching refuses new values of a topic or of brokers that ask for write caching where it would have no effect.
+func checkCaching(img *raft.Image, res raft.ConfigResource, set map[string]string) error {
+	switch on := strings.EqualFold(cmp.Or(set[config.WriteCaching], set[config.DefaultWriteCaching]), "true"); {
+	case on && res.Type == raft.ConfigTopic && topicname.IsInternal(res.Name):
+		return request.Errorf(errcode.InvalidConfig, "The internal topic %s always waits for the flush, so it cannot have write.caching.", res.Name)
+	case on && img.Level < raft.CachingLevel:
+		return request.Errorf(errcode.InvalidConfig, "Write caching needs metadata level %d, the cluster has level %d; when all nodes run this version, run: millrace cluster finalize", raft.CachingLevel, img.Level)
+	}
+	return nil
 }

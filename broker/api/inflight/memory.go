@@ -40,7 +40,7 @@ type Replica interface {
 
 // Log is the log of a partition.
 type Log interface {
-	KnowsProducer(id int64) bool
+	TakesOnTrust(h *batch.Header) bool
 }
 
 // Memory has the refused batches of one connection. The zero value is empty.
@@ -70,15 +70,15 @@ func (m *Memory) Any() bool { return len(m.runs) > 0 || !m.unsureUntil.IsZero() 
 // with it. Any goroutine may call it.
 func (m *Memory) FailedAfterAppend() { m.failed.Store(true) }
 
-// Before returns the error for a batch that must not reach the log, because the log would accept it as the first one of its
-// producer although an earlier one was refused, or may have been. It returns errcode.None for all others, and forgets the
+// Before returns the error for a batch that must not reach the log, because the log would accept it without its
+// predecessor although an earlier one was refused, or may have been. It returns errcode.None for all others, and forgets the
 // refusal when the producer has resumed. It may be called again for the same batch. The caller must not pass the error to After.
 func (m *Memory) Before(k Key, h *batch.Header, log Log, now func() time.Time) int16 {
 	r, ok := m.runs[k]
-	if ok && (r.endsBefore(h) || r.holdsBack(h, now())) && !log.KnowsProducer(k.Producer) {
+	if ok && (r.endsBefore(h) || r.holdsBack(h, now())) && log.TakesOnTrust(h) {
 		return m.extend(k, r, h)
 	}
-	if m.unsure(now) && h.HasProducer() && h.BaseSequence != 0 && !log.KnowsProducer(k.Producer) {
+	if m.unsure(now) && h.HasProducer() && h.BaseSequence != 0 && log.TakesOnTrust(h) {
 		if ok && r.epoch == h.ProducerEpoch {
 			return errcode.None // after an error, a producer resumes with its oldest batch
 		}

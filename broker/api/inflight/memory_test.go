@@ -30,9 +30,9 @@ func newLeader(t *testing.T) *leader {
 	return &leader{t: t, state: producer.New(), now: time.Unix(1, 0)}
 }
 
-func (l *leader) KnowsProducer(id int64) bool      { return l.state.Knows(id) }
-func (l *leader) LeaderEpoch() (int32, bool)       { return l.epoch, true }
-func (l *leader) Followers() (others, isr []int32) { return l.followers, nil }
+func (l *leader) TakesOnTrust(h *batch.Header) bool { return !l.state.Knows(h.ProducerID) }
+func (l *leader) LeaderEpoch() (int32, bool)        { return l.epoch, true }
+func (l *leader) Followers() (others, isr []int32)  { return l.followers, nil }
 
 // refuse gives a batch an error that does not depend on its sequence.
 func (l *leader) refuse(code int16, sequence int32) {

@@ -26,9 +26,10 @@ type Options struct {
 	Partitions *replica.Set
 	// Began is a time at which the broker's previous process had ended.
 	Began time.Duration
-	// Patience is how long an elected replica waits for a witness. It is 0 after a clean stop, so that only the replicas that
-	// respond at once are compared.
-	Patience time.Duration
+	// Patience is how long an elected replica waits for a witness. After a CleanStop only the replicas that
+	// respond at once are compared, unless the log is in doubt.
+	Patience  time.Duration
+	CleanStop bool
 }
 
 // Comparer compares the elected replicas of one broker.
@@ -40,7 +41,7 @@ type Comparer struct {
 // wait is the state of one elected replica between rounds.
 type wait struct {
 	since time.Duration
-	// admitting is the partition epoch in which the replica has proposed a larger ISR, or -1. The proposal may be applied at any
+	// admitting is the partition epoch in which the replica has proposed a larger ISR or accepted a loss, or -1. The proposal may be applied at any
 	// time until that epoch changes, so the replica must not commit records without the new member before.
 	admitting int32
 }
@@ -95,7 +96,9 @@ func (c *Comparer) Begin(now time.Duration) *Round {
 		if e.wait == nil {
 			e.wait = &wait{since: now, admitting: -1}
 		}
-		if img.MayBeUnclean(t) {
+		if c.o.CleanStop && !e.own.InDoubt {
+			e.patience = 0
+		} else if img.MayBeUnclean(t) {
 			e.patience = min(e.patience, uncleanPatience)
 		}
 		e.needed, e.last = needed(img, e.meta, c.o.NodeID, e.own), now >= e.since+e.patience
@@ -114,7 +117,7 @@ func (c *Comparer) Begin(now time.Duration) *Round {
 
 // needed returns the other replicas that may have confirmed committed records which the elected log lacks.
 func needed(img *raft.Image, p *raft.Partition, self int32, own Log) []int32 {
-	onlyEligible := img.KeepsEligible() && own.End >= p.Flushed
+	onlyEligible := img.KeepsEligible() && own.End >= p.Flushed && !own.InDoubt
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == self || onlyEligible && !eligible(p, id) })
 }
 
@@ -134,7 +137,7 @@ func (r *Round) Add(broker int32, resp Response) {
 		// The elected replica has been eligible all the time, so nothing was committed since its previous process ended.
 		witness := current && eligible(e.meta, broker) || l.WasEligible && resp.Age < r.age
 		if witness && l.Intact {
-			e.witnessed, e.start = true, max(e.start, l.Start)
+			e.witnessed, e.start = e.witnessed || !l.InDoubt, max(e.start, l.Start)
 		}
 		// A replica is asked again if the registration of its process must still decide whether it is eligible, or if its disk is
 		// offline. That disk may return with the records, like a node.
@@ -178,6 +181,8 @@ type Outcome struct {
 	Waiting []Waiting
 	// Unwitnessed are the replicas that lead although another replica has not responded, or has not become live in time.
 	Unwitnessed []*replica.Partition
+	// Losses are the partitions that Commands let go on with the longest log, because all replicas may have lost cached records.
+	Losses []Loss
 }
 
 // Yield describes a replica that hands the lead to another broker.
@@ -185,6 +190,14 @@ type Yield struct {
 	Partition   *replica.Partition
 	To          int32
 	OwnEnd, End int64
+}
+
+// Loss describes a partition that goes on with the log of a broker, which ends at End. Silent are the replicas that have not responded in time.
+type Loss struct {
+	Partition *replica.Partition
+	Leader    int32
+	End       int64
+	Silent    []int32
 }
 
 // Waiting describes an elected replica that waits for other brokers.
@@ -206,6 +219,8 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 		switch {
 		case len(silent) > 0 && left > 0:
 			out.Waiting = append(out.Waiting, Waiting{e.p, silent, left})
+		case e.greatest != raft.NoBroker && r.img.Serves(e.meta, e.greatest) && e.mayHaveLost(r.img):
+			h.acceptLoss(e, e.greatest, &out)
 		case e.greatest != raft.NoBroker && r.img.Serves(e.meta, e.greatest):
 			if h.yield(e) {
 				out.Yielding = append(out.Yielding, Yield{e.p, e.greatest, e.own.End, e.log.End})
@@ -214,7 +229,7 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 			out.Waiting = append(out.Waiting, Waiting{e.p, []int32{e.greatest}, -1})
 		case e.greatest != raft.NoBroker && left > 0:
 			out.Waiting = append(out.Waiting, Waiting{e.p, []int32{e.greatest}, left})
-		case e.admitting == e.meta.PartitionEpoch:
+		case e.admitting == e.meta.PartitionEpoch && !e.mayHaveLost(r.img):
 			h.alter(e, e.meta.ISR) // changes the partition epoch
 		default:
 			if e.start > e.own.Start && !disabledrules.CompareEndsOnly {
@@ -222,13 +237,20 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 					return out, err
 				}
 			}
-			if lead = append(lead, e.p); e.patience > 0 && (len(silent) > 0 || e.greatest != raft.NoBroker) {
+			if e.mayHaveLost(r.img) {
+				h.acceptLoss(e, c.o.NodeID, &out)
+			} else if lead = append(lead, e.p); e.patience > 0 && (len(silent) > 0 || e.greatest != raft.NoBroker) {
 				out.Unwitnessed = append(out.Unwitnessed, e.p)
 			}
 		}
 	}
 	out.Commands = h.commands()
 	return out, c.o.Partitions.Compared(lead)
+}
+
+// mayHaveLost reports whether every replica that has responded may lack acknowledged records.
+func (e *entry) mayHaveLost(img *raft.Image) bool {
+	return e.own.InDoubt && !e.witnessed && img.Level >= raft.CachingLevel
 }
 
 // awaited returns the needed replicas that have not responded, unless a witness has.

@@ -17,6 +17,10 @@
 // replica that responds has more (Log.exceeds). It admits the greatest such replica to the ISR, which is safe because that has all
 // that the only member of the ISR has, and then hands it the lead by a clean election. The successor compares its log in turn.
 //
+// A log that may have lost records from its memory (engine.Log.InDoubt) is ranked like that of a witness, but ends no wait. If it is
+// elected itself and finds no witness, it needs all replicas. It then has the greatest log elected uncleanly, which may be its own, so
+// that followers, producers and operators learn of the possible loss.
+//
 // # Threads
 //
 // The package has no clock and no goroutine. A Comparer and its rounds belong to one goroutine. A Responder is safe for concurrent use.

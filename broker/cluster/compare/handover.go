@@ -43,6 +43,22 @@ func (h *handover) yield(e *entry) (elects bool) {
 	return true
 }
 
+// acceptLoss adds the unclean election of the broker with the greatest log. It gives up the records that this log lacks.
+func (h *handover) acceptLoss(e *entry, leader int32, out *Outcome) {
+	if len(h.elections.Partitions) == changesMax {
+		return
+	}
+	e.admitting = e.meta.PartitionEpoch
+	h.elections.Partitions = append(h.elections.Partitions, raft.Election{
+		TopicID: e.p.TopicID, Partition: e.p.Index, PartitionEpoch: e.meta.PartitionEpoch, Leader: leader, Unclean: true,
+	})
+	end := e.own.End
+	if leader == e.greatest {
+		end = e.log.End
+	}
+	out.Losses = append(out.Losses, Loss{e.p, leader, end, e.awaited()})
+}
+
 // alter proposes an ISR.
 func (h *handover) alter(e *entry, isr []int32) {
 	if len(h.changes.Partitions) == changesMax {

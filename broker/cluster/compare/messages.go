@@ -33,6 +33,8 @@ type Log struct {
 	Offline bool
 	// Intact is false for a log that is offline, missing, stopped or quarantined. The fields below are zero then.
 	Intact bool
+	// InDoubt means that the log may have lost records that it had acknowledged from memory.
+	InDoubt bool
 	// Epoch is the newest leader epoch in the log, or -1.
 	Epoch                     int32
 	Start, HighWatermark, End int64

@@ -48,7 +48,7 @@ type unregistered struct {
 // Registering records in which partitions this broker is eligible before its registration changes that. The image must have every
 // command that was committed at the given time, which is a reading of the clock of Respond.
 func (r *Responder) Registering(img *raft.Image, at time.Duration, cmd *raft.RegisterBrokerV2) {
-	if known := img.Broker(r.NodeID); known == nil || known.DirectoryID != cmd.DirectoryID || cmd.PowerLost {
+	if known := img.Broker(r.NodeID); known == nil || known.DirectoryID != cmd.DirectoryID {
 		return // any of its replicas may lack records
 	}
 	before := &unregistered{img, at, map[dirs.Key]bool{}}
@@ -87,7 +87,7 @@ func (r *Responder) Respond(questions []Question, now time.Duration) Response {
 
 func describe(log *engine.Log) Log {
 	end := log.AppendedEnd()
-	return Log{Intact: true, Epoch: log.LastEpoch(), Start: log.LogStartOffset(), HighWatermark: min(log.HighWatermarkHint(), end), End: end}
+	return Log{Intact: true, InDoubt: log.InDoubt(), Epoch: log.LastEpoch(), Start: log.LogStartOffset(), HighWatermark: min(log.HighWatermarkHint(), end), End: end}
 }
 
 func eligible(p *raft.Partition, node int32) bool {

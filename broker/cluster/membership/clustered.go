@@ -18,7 +18,6 @@ type clustered struct {
 	node
 	directory   raft.UUID
 	incarnation raft.UUID // of this process
-	boot        string    // names the running kernel; "": not known
 	addr        string    // of the cluster port, as the other nodes reach it
 	brokerEpoch int64
 
@@ -29,7 +28,6 @@ type clustered struct {
 	steppingDown atomic.Bool      // see stepDown
 	rejoining    atomic.Int64     // see Member.Rejoining
 	retreat      *retreat.Retreat // nil until Open has opened the metadata
-	comparison   comparison
 	ticks        int
 }
 

@@ -34,9 +34,11 @@ type comparison struct {
 	lines  logging.Limiter
 }
 
+func (c *comparison) begin() { c.began, c.rounds = time.Now(), make(chan struct{}, 1) }
+
 // serveComparisons responds to the elected replicas of other brokers from now on.
 func (c *clustered) serveComparisons() {
-	c.comparison.began, c.comparison.rounds = time.Now(), make(chan struct{}, 1)
+	c.comparison.begin()
 	r := &c.comparison.responder
 	r.NodeID = c.o.NodeID
 	r.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage, bool) {
@@ -63,40 +65,40 @@ func (c *clustered) noteEligibility(ctx context.Context, cmd *raft.RegisterBroke
 }
 
 // compareElected compares the replicas that are elected with a log from the disk, until ctx ends.
-func (c *clustered) compareElected(ctx context.Context) {
-	o := compare.Options{NodeID: c.o.NodeID, Partitions: c.o.Partitions()}
-	if c.comparison.unclean {
-		o.Patience = cmp.Or(c.o.Cluster.ComparePatience, compare.Patience)
+func (n *node) compareElected(ctx context.Context) {
+	o := compare.Options{NodeID: n.o.NodeID, Partitions: n.o.Partitions(), CleanStop: !n.comparison.unclean}
+	if n.o.Cluster != nil {
+		o.Patience = cmp.Or(n.o.Cluster.ComparePatience, compare.Patience)
 	}
 	comparer := compare.New(o)
 	for {
 		var again <-chan time.Time
 		began := time.Now()
-		round := comparer.Begin(began.Sub(c.comparison.began))
+		round := comparer.Begin(began.Sub(n.comparison.began))
 		if round == nil {
-			c.comparison.waiting.Store(nil)
+			n.comparison.waiting.Store(nil)
 		} else {
-			c.askReplicas(ctx, round)
+			n.askReplicas(ctx, round)
 			if ctx.Err() != nil {
 				return
 			}
-			out, err := comparer.Finish(round, time.Since(c.comparison.began))
+			out, err := comparer.Finish(round, time.Since(n.comparison.began))
 			if err != nil {
-				c.o.Fail(fmt.Errorf("metadata could not be applied: %w", err))
+				n.o.Fail(fmt.Errorf("metadata could not be applied: %w", err))
 				return
 			}
-			c.reportComparison(out)
-			c.handOverLeads(ctx, out.Commands)
+			n.reportComparison(out)
+			n.handOverLeads(ctx, out.Commands)
 			again = time.After(max(compareAgain, time.Since(began)))
 		}
 		select {
-		case c.comparison.rounds <- struct{}{}:
+		case n.comparison.rounds <- struct{}{}:
 		default:
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.o.Partitions().UncomparedPoke():
+		case <-n.o.Partitions().UncomparedPoke():
 		case <-again:
 		}
 	}
@@ -104,23 +106,23 @@ func (c *clustered) compareElected(ctx context.Context) {
 
 // awaitFirstComparison returns when the replicas that were elected at the unfencing have been through a round, so that the first
 // clients do not meet leaders without a role.
-func (c *clustered) awaitFirstComparison(ctx context.Context) {
+func (n *node) awaitFirstComparison(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, compareMethod.Timeout)
 	defer cancel()
-	for c.comparison.waiting.Load() == nil {
-		if _, elected := c.o.Partitions().Uncompared(); len(elected) == 0 {
+	for n.comparison.waiting.Load() == nil {
+		if _, elected := n.o.Partitions().Uncompared(); len(elected) == 0 {
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.comparison.rounds:
+		case <-n.comparison.rounds:
 		}
 	}
 }
 
 // askReplicas sends the questions of a round concurrently, and adds the responses to it.
-func (c *clustered) askReplicas(ctx context.Context, round *compare.Round) {
+func (n *node) askReplicas(ctx context.Context, round *compare.Round) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
@@ -130,7 +132,7 @@ func (c *clustered) askReplicas(ctx context.Context, round *compare.Round) {
 	results := make(chan result, len(round.Questions))
 	for id, questions := range round.Questions {
 		go func() {
-			resp, err := c.askReplicasOf(ctx, id, questions)
+			resp, err := n.askReplicasOf(ctx, id, questions)
 			if err != nil {
 				resp = compare.Response{}
 			}
@@ -149,9 +151,9 @@ func (c *clustered) askReplicas(ctx context.Context, round *compare.Round) {
 }
 
 // askReplicasOf returns one broker's response to any number of questions.
-func (c *clustered) askReplicasOf(ctx context.Context, broker int32, questions []compare.Question) (all compare.Response, err error) {
+func (n *node) askReplicasOf(ctx context.Context, broker int32, questions []compare.Question) (all compare.Response, err error) {
 	for part := range slices.Chunk(questions, compare.QuestionsMax) {
-		resp, err := compareMethod.Call(ctx, c.meta, broker, part)
+		resp, err := compareMethod.Call(ctx, n.meta, broker, part)
 		if err != nil {
 			return all, err
 		}
@@ -164,21 +166,21 @@ func (c *clustered) askReplicasOf(ctx context.Context, broker int32, questions [
 }
 
 // handOverLeads proposes the commands of a round. The next round repeats what has failed.
-func (c *clustered) handOverLeads(ctx context.Context, commands []raft.Command) {
+func (n *node) handOverLeads(ctx context.Context, commands []raft.Command) {
 	for _, cmd := range commands {
 		limit, cancel := context.WithTimeout(ctx, isrTimeout)
-		_, err := c.meta.Propose(limit, cmd)
+		_, err := n.meta.Propose(limit, cmd)
 		if err == nil {
-			err = c.o.AwaitApplied(limit, c.meta.Image().Index)
+			err = n.o.AwaitApplied(limit, n.meta.Image().Index)
 		}
 		if cancel(); err != nil && ctx.Err() == nil {
-			c.log.Info("election of replicas with longer logs not confirmed by the metadata, will retry", "error", err)
+			n.log.Info("election of replicas with longer logs not confirmed by the metadata, will retry", "error", err)
 		}
 	}
 }
 
 // reportComparison logs the outcome of a round, and keeps the waiting replicas for the status.
-func (c *clustered) reportComparison(out compare.Outcome) {
+func (n *node) reportComparison(out compare.Outcome) {
 	var yielding, unwitnessed logging.Names
 	for _, y := range out.Yielding {
 		yielding.Add(func() string {
@@ -188,20 +190,34 @@ func (c *clustered) reportComparison(out compare.Outcome) {
 	for _, p := range out.Unwitnessed {
 		unwitnessed.Add(func() string { return fmt.Sprint(p.Topic, "-", p.Index) })
 	}
+	var losses logging.Names
+	for _, l := range out.Losses {
+		losses.Add(func() string {
+			text := fmt.Sprintf("%s-%d (from offset %d on broker %d", l.Partition.Topic, l.Partition.Index, l.End, l.Leader)
+			if len(l.Silent) > 0 {
+				text += fmt.Sprintf(", without a response from %v", l.Silent)
+			}
+			return text + ")"
+		})
+	}
+	if losses.Len() > 0 {
+		n.log.Warn("all in-sync replicas of partitions with write.caching have crashed: these go on with the longest log, and records that were only in memory are lost",
+			"partitions", losses.String())
+	}
 	if yielding.Len() > 0 {
-		c.log.Info("other replicas have records that this broker lacks, and get the lead", "partitions", yielding.String())
+		n.log.Info("other replicas have records that this broker lacks, and get the lead", "partitions", yielding.String())
 	}
 	if unwitnessed.Len() > 0 {
-		c.log.Warn("no other replica that could have all records has returned in time: this broker leads with its own records, and any that its disk has lost in the crash are given up",
+		n.log.Warn("no other replica that could have all records has returned in time: this broker leads with its own records, and any that its disk has lost in the crash are given up",
 			"partitions", unwitnessed.String())
 	}
-	c.comparison.waiting.Store(comparisonWaitOf(out.Waiting))
-	if w := c.comparison.waiting.Load(); w != nil && time.Since(c.comparison.began) > time.Second && c.comparison.lines.Allow(c.o.Now()) {
+	n.comparison.waiting.Store(comparisonWaitOf(out.Waiting))
+	if w := n.comparison.waiting.Load(); w != nil && time.Since(n.comparison.began) > time.Second && n.comparison.lines.Allow(n.o.Now()) {
 		var waiting logging.Names
 		for _, e := range out.Waiting {
 			waiting.Add(func() string { return fmt.Sprintf("%s-%d %v", e.Partition.Topic, e.Partition.Index, e.For) })
 		}
-		c.log.Info("elected replicas wait for the brokers in brackets, whose disks may have more of their records", "partitions", waiting.String(), "count", w.Count)
+		n.log.Info("elected replicas wait for the brokers in brackets, whose disks may have more of their records", "partitions", waiting.String(), "count", w.Count)
 	}
 }
 

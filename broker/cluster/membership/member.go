@@ -159,8 +159,9 @@ type node struct {
 
 	balancer *balance.Balancer // nil until the metadata is open
 
-	slowness  *slowness
-	diskHolds atomic.Bool // the home disk stalls now, which explains a fencing and outdated metadata
+	comparison comparison
+	slowness   *slowness
+	diskHolds  atomic.Bool // the home disk stalls now, which explains a fencing and outdated metadata
 
 	unclean atomic.Int64 // elections that made this broker a leader, possibly without acknowledged records
 

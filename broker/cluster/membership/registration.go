@@ -18,23 +18,18 @@ import (
 )
 
 // Registration is the note that a data directory keeps of its broker's last registration in a cluster. The next start learns
-// from it whether the machine has lost power since. If so, records that were acknowledged before their flush may be gone
-// (flush.messages above 1), and this replica must not count as in sync. The file is small JSON text, replaced as a whole and
-// flushed.
+// from it whether that process has stopped cleanly. The file is small JSON text, replaced as a whole and flushed.
 type Registration struct {
-	BrokerEpoch int64  `json:"broker_epoch"` // noRegistration before the first
-	BootID      string `json:"boot_id"`      // of the kernel under which it was made; "": not known
-	CleanStop   bool   `json:"clean_stop"`   // everything was flushed afterwards, and nothing came later
+	BrokerEpoch int64 `json:"broker_epoch"`
+	CleanStop   bool  `json:"clean_stop"` // everything was flushed afterwards, and nothing came later
 }
 
 const (
 	registrationName = "registration"
 	registrationMax  = 4 << 10
-
-	noRegistration = -1
 )
 
-// ReadRegistration returns nil if the file is missing, unreadable or malformed. powerLost then assumes the worst.
+// ReadRegistration returns nil if the file is missing, unreadable or malformed.
 func ReadRegistration(fsys disk.FS, dir string) (*Registration, error) {
 	b, err := disk.ReadFile(fsys, filepath.Join(dir, registrationName), registrationMax)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO) {
@@ -81,41 +76,12 @@ func overwrite(fsys disk.FS, path string, text []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// powerLost reports whether unflushed records of the last process may be gone. boot names the running kernel.
-//
-// The engine's own note of the boot (RecoveryReport.SameBoot) is not enough: a start that ends before its registration
-// would hide the power cut from the cluster. A clean stop counts only if the cluster has no later registration. A process
-// that ended slowly may have overwritten the note of its successor.
-func (r *Registration) powerLost(img *raft.Image, id int32, directory raft.UUID, boot string) bool {
+// StoppedCleanly reports how the last process of broker id has ended. r may be nil. A clean stop counts only if the cluster has no
+// later registration, because a process that ended slowly may have overwritten the note of its successor.
+func (r *Registration) StoppedCleanly(img *raft.Image, id int32) bool {
 	known := img.Broker(id)
-	switch {
-	case r == nil:
-		// The first registration of this directory, unless the cluster remembers another one.
-		return known != nil && known.Epoch >= 0 && known.DirectoryID == directory && len(known.Listeners) > 0
-	case r.BrokerEpoch == noRegistration:
-		return false // any process that registered later ended before it served clients
-	case r.CleanStop && known != nil && known.Epoch == r.BrokerEpoch:
-		return false
-	default:
-		return r.BootID == "" || r.BootID != boot
-	}
+	return r != nil && r.CleanStop && known != nil && known.Epoch == r.BrokerEpoch
 }
-
-// Stop returns how the last process of broker id ended. r may be nil, and boot names the running kernel.
-func (r *Registration) Stop(img *raft.Image, id int32, directory raft.UUID, boot string) dirs.Stop {
-	switch known := img.Broker(id); {
-	case r.powerLost(img, id, directory, boot):
-		return dirs.PowerLost
-	case r != nil && r.CleanStop && known != nil && known.Epoch == r.BrokerEpoch:
-		return dirs.CleanStop
-	default:
-		return dirs.Killed
-	}
-}
-
-// namedMax bounds the partitions that a registration names after a power cut, because a command has a maximum size. With more
-// of them the current settings of the topics decide.
-const namedMax = 40_000
 
 // Register registers this process as fenced. The command takes all leaderships from the broker, and removes it from the ISR
 // and ELR of partitions that may have lost records here.
@@ -131,19 +97,10 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 			Host: first.Host, Port: first.Port, Rack: c.o.Config.Rack(), MaxLevel: raft.MaxLevel, Fenced: true,
 		},
 		Addr: c.addr, Listeners: advertised,
-		RelaxedByDefault: c.o.Config.Topic(nil).FlushMessages > 1,
 	}
-	stop := last.Stop(c.meta.Image(), c.o.NodeID, c.directory, c.boot)
-	if c.comparison.unclean = stop != dirs.CleanStop; stop == dirs.PowerLost {
-		c.log.Warn("the machine restarted without a graceful shutdown: this broker leaves the ISRs of topics with flush.messages above 1")
-	}
-	if err := NameLosses(&cmd, c.meta.Image(), c.dirs, stop); err != nil {
+	c.comparison.unclean = !last.StoppedCleanly(c.meta.Image(), c.o.NodeID)
+	if err := NameLosses(&cmd, c.meta.Image(), c.dirs); err != nil {
 		return 0, err
-	}
-	if last == nil {
-		if err := (Registration{BrokerEpoch: noRegistration, BootID: c.boot}).Write(fsys, c.o.DataDir); err != nil {
-			return 0, err
-		}
 	}
 	done := c.waitingFor("the registration of this broker")
 	defer done()
@@ -169,7 +126,7 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	if err != nil {
 		return 0, err
 	}
-	if err := (Registration{BrokerEpoch: res.Value, BootID: c.boot}).Write(fsys, c.o.DataDir); err != nil {
+	if err := (Registration{BrokerEpoch: res.Value}).Write(fsys, c.o.DataDir); err != nil {
 		return 0, err
 	}
 	c.brokerEpoch = res.Value
@@ -179,8 +136,8 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 }
 
 // NameLosses adds to a registration the replicas that may lack acknowledged records.
-func NameLosses(cmd *raft.RegisterBrokerV2, img *raft.Image, d *dirs.Dirs, last dirs.Stop) error {
-	losses, err := d.Losses(last)
+func NameLosses(cmd *raft.RegisterBrokerV2, img *raft.Image, d *dirs.Dirs) error {
+	losses, err := d.Losses()
 	if err != nil {
 		return err
 	}
@@ -188,15 +145,10 @@ func NameLosses(cmd *raft.RegisterBrokerV2, img *raft.Image, d *dirs.Dirs, last 
 	if losses.Unknown {
 		gone = missing(img, cmd.ID, d)
 	}
-	lost := losses.Damaged
-	if img.Level >= raft.RefillLevel {
-		cmd.Partial = append(replica.ByTopic(slices.SortedFunc(slices.Values(lost), dirs.Key.Compare)), gone...)
+	slices.SortFunc(losses.Damaged, dirs.Key.Compare)
+	if cmd.Damaged = append(replica.ByTopic(losses.Damaged), gone...); img.Level >= raft.RefillLevel {
+		cmd.Partial = cmd.Damaged
 	}
-	if cmd.PowerLost = losses.UnflushedUnknown || len(losses.Unflushed) > namedMax; !cmd.PowerLost {
-		lost = append(lost, losses.Unflushed...)
-	}
-	slices.SortFunc(lost, dirs.Key.Compare)
-	cmd.Damaged = append(replica.ByTopic(lost), gone...)
 	return nil
 }
 
@@ -224,5 +176,5 @@ func (c *clustered) NoteCleanStop() error {
 	if c.session == nil || c.dirs.Home().Failed() != nil || c.comparison.unclean && c.o.Partitions().ElectableUncompared() {
 		return nil
 	}
-	return Registration{BrokerEpoch: c.brokerEpoch, BootID: c.boot, CleanStop: true}.Write(disk.OS(), c.o.DataDir)
+	return Registration{BrokerEpoch: c.brokerEpoch, CleanStop: true}.Write(disk.OS(), c.o.DataDir)
 }

@@ -10,36 +10,14 @@ import (
 	"millrace/raft"
 )
 
-func TestRegistrationTellsPowerCuts(t *testing.T) {
-	dir := raft.NewUUID()
-	image := func(epoch int64, listeners ...raft.Listener) *raft.Image {
-		return &raft.Image{Brokers: map[int32]*raft.Broker{1: {ID: 1, Epoch: epoch, DirectoryID: dir, Listeners: listeners}}}
-	}
-	cluster := raft.Listener{Name: "PLAINTEXT", Host: "h", Port: 1}
-	for _, c := range []struct {
-		what string
-		r    *Registration
-		img  *raft.Image
-		lost bool
-	}{
-		{"a new directory", nil, &raft.Image{}, false},
-		{"announced only", nil, image(-1), false},
-		{"a standalone directory", nil, image(7), false},
-		{"the file is gone", nil, image(7, cluster), true},
-		{"died before its first registration was noted", &Registration{BrokerEpoch: noRegistration, BootID: "old"}, image(7, cluster), false},
-		{"killed", &Registration{BrokerEpoch: 7, BootID: "now"}, image(7, cluster), false},
-		{"power cut", &Registration{BrokerEpoch: 7, BootID: "old"}, image(7, cluster), true},
-		{"clean stop and reboot", &Registration{BrokerEpoch: 7, BootID: "old", CleanStop: true}, image(7, cluster), false},
-		{"clean stop of an older process", &Registration{BrokerEpoch: 7, BootID: "old", CleanStop: true}, image(9, cluster), true},
-		{"boot not known", &Registration{BrokerEpoch: 7}, image(7, cluster), true},
+func TestOnlyTheNewestProcessCanHaveStoppedCleanly(t *testing.T) {
+	img := &raft.Image{Brokers: map[int32]*raft.Broker{1: {ID: 1, Epoch: 7}}}
+	for r, want := range map[*Registration]bool{
+		nil: false, {BrokerEpoch: 7}: false, {BrokerEpoch: 7, CleanStop: true}: true, {BrokerEpoch: 5, CleanStop: true}: false,
 	} {
-		if got := c.r.powerLost(c.img, 1, dir, "now"); got != c.lost {
-			t.Errorf("%s: lost is %t", c.what, got)
+		if got := r.StoppedCleanly(img, 1); got != want {
+			t.Errorf("%+v: %t", r, got)
 		}
-	}
-	// Another directory under the same id knows nothing of the first one's power cut.
-	if (*Registration)(nil).powerLost(image(7, cluster), 1, raft.NewUUID(), "now") {
-		t.Error("a new directory under an old id")
 	}
 }
 
@@ -48,7 +26,7 @@ func TestRegistrationSurvivesInItsFile(t *testing.T) {
 	if r, err := ReadRegistration(fsys, dir); r != nil || err != nil {
 		t.Fatal(r, err)
 	}
-	want := Registration{BrokerEpoch: 42, BootID: "b", CleanStop: true}
+	want := Registration{BrokerEpoch: 42, CleanStop: true}
 	if err := want.Write(fsys, dir); err != nil {
 		t.Fatal(err)
 	}
@@ -65,11 +43,11 @@ func TestRegistrationSurvivesInItsFile(t *testing.T) {
 
 func TestRegistrationIsWrittenOnADiskWithoutAFreeByte(t *testing.T) {
 	d := simdisk.New(1)
-	if err := (Registration{BrokerEpoch: 123456, BootID: "the first boot"}).Write(d, "/"); err != nil {
+	if err := (Registration{BrokerEpoch: 123456}).Write(d, "/"); err != nil {
 		t.Fatal(err)
 	}
 	d.SetCapacity(1)
-	for _, want := range []Registration{{BrokerEpoch: 7, BootID: "short", CleanStop: true}, {BrokerEpoch: 1234567, BootID: "a boot with a longer name"}} {
+	for _, want := range []Registration{{BrokerEpoch: 7, CleanStop: true}, {BrokerEpoch: 1234567}} {
 		if err := want.Write(d, "/"); err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ import (
 // sharedSettings are the settings that have one value for all nodes of a cluster: the topic's, else the cluster-wide dynamic
 // one, else that of the controller's file, else the default. The metadata acts on them (raft.Image.MinISR, unclean elections).
 var sharedSettings = []string{
-	"auto.leader.rebalance.enable", config.MinInsyncReplicas, "unclean.leader.election.enable",
+	"auto.leader.rebalance.enable", config.MinInsyncReplicas, "unclean.leader.election.enable", config.DefaultWriteCaching,
 	config.BalanceMode, config.BalanceDelay, config.RepairAfter, config.PausedUntil,
 }
 

@@ -76,6 +76,9 @@ func (s *standalone) Register(ctx context.Context, advertised []raft.Listener) (
 // Enter implements Member.
 func (s *standalone) Enter(ctx context.Context) error {
 	s.keepDirectories(ctx)
+	s.comparison.begin()
+	s.o.Go(s.compareElected)
+	s.awaitFirstComparison(ctx)
 	return nil
 }
 

@@ -20,9 +20,6 @@ import (
 func (c *clustered) Open(ctx context.Context, d *dirs.Dirs) error {
 	c.dirs, c.directory, c.incarnation = d, d.Home().DirectoryID(), raft.NewUUID()
 	var err error
-	if c.boot, err = disk.OS().BootID(); err != nil {
-		c.log.Warn("boot id unknown: every unclean shutdown is treated as a power loss", "error", err)
-	}
 	l, err := c.o.Cluster.listen()
 	if err != nil {
 		return err

@@ -47,7 +47,8 @@ type leaderStream struct {
 	key    Key
 	news   atomic.Uint32
 
-	dropped atomic.Bool // the stream was closed
+	dropped atomic.Bool  // the stream was closed
+	told    atomic.Int64 // the stored end in the last acknowledgement
 
 	epoch      int32
 	generation uint64
@@ -123,6 +124,12 @@ func (in *leaderStream) cut(v replica.Verdict) {
 		in.r.n.o.Logger.Info("follower has emptied its log and copies the partition again, because it has missed deletions or expired records, or because of an unclean election",
 			"topic", log.Topic(), "partition", log.Partition(), "leader", in.in.Leader, "first_offset", start, "last_offset", end-1)
 	}
+}
+
+// hasTold reports whether the leader already has an acknowledgement for all that the log may acknowledge, as after a flush of cached records.
+func (in *leaderStream) hasTold(p Partition) bool {
+	told := in.told.Load()
+	return told > 0 && told == p.Log().AckEnd()
 }
 
 // notify reports events to the receiver. It may be called on any goroutine, under any lock.

@@ -217,7 +217,7 @@ func (n *Node) notifyReceiver(p Partition, news uint32) {
 	if !ok {
 		return
 	}
-	if in := v.(*streamOwner).taken.Load(); in != nil {
+	if in := v.(*streamOwner).taken.Load(); in != nil && !(news == newsStored && in.hasTold(p)) {
 		in.notify(news)
 	}
 }

@@ -387,7 +387,7 @@ func (r *Receiver) append(in *leaderStream, run *heldRun) bool {
 	}
 	in.appended = run.wireEnd
 	in.flow.Appended(run.arrived)
-	r.acknowledge(in, false)
+	r.acknowledge(in, len(run.Batches) > 0 && in.p.AckEnd() >= in.logEnd) // a caching log does not wait for its flush
 	return true
 }
 
@@ -590,6 +590,7 @@ func (r *Receiver) ackFrame() bool {
 		if in.streamOwner.taken.Load() != in && !disabledrules.AnyAcknowledgement {
 			continue // another stream has taken over the partition, and may have truncated it before storedOf
 		}
+		in.told.Store(stored)
 		f.Head = r.appendAside(f.Head, in)
 		f.Head = appendMessage(f.Head, &message{
 			kind: msgAck, stream: in.stream, epoch: in.epoch, generation: in.generation, received: in.appended, stored: stored, logStart: in.p.Log().DurableStart(),

@@ -286,7 +286,7 @@ func describe(l *simLink) string {
 		b += fmt.Sprintf("  out %s: state %d stream %d streamID %+v next %d received %d stored %d unwanted %t\n", o.key, o.state, o.stream, o.streamID, o.next, o.received, o.stored, o.unwanted.Load())
 	}
 	for k, p := range l.to.parts {
-		b += fmt.Sprintf("  log %s: appended %d written %d durable %d acked %d hw %d %s\n", k, p.log.AppendedEnd(), p.log.WrittenEnd(), p.log.DurableEnd(), p.log.AckEnd(), p.HighWatermark(), p.describe())
+		b += fmt.Sprintf("  log %s: appended %d durable %d acked %d hw %d %s\n", k, p.log.AppendedEnd(), p.log.DurableEnd(), p.log.AckEnd(), p.HighWatermark(), p.describe())
 	}
 	if l.r != nil {
 		for _, in := range l.r.streams {

@@ -116,15 +116,6 @@ func (p *plan) warnLoops() {
 	}
 }
 
-// warnUnflushed says what flush.messages above 1 risks. In Kafka the same setting is a means to lose less.
-func (p *plan) warnUnflushed() {
-	const name = "log.flush.interval.messages"
-	if n, _ := p.config.Static(name); config.AcksBeforeFlush(map[string]string{name: n}) {
-		p.warnings = append(p.warnings, fmt.Sprintf("%s=%s: records are acknowledged before they are flushed, and a power failure may lose them. "+
-			"Without the setting every record is flushed first", name, n))
-	}
-}
-
 // ReadSettings returns the settings of a configuration file, as a start without flags would read them.
 func ReadSettings(name string) (map[string]string, error) {
 	file, err := (&serverOptions{configFile: name}).readFile()

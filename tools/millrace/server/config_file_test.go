@@ -97,15 +97,6 @@ func TestWhatAFlagReplacesIsNoMistakeInTheFile(t *testing.T) {
 	}
 }
 
-func TestLateFlushesAreWarnedOf(t *testing.T) {
-	for value, warn := range map[string]bool{"1": false, "9223372036854775807": false, "10000": true} {
-		p, err := planOf(t, "--config", file(t, "log.flush.interval.messages="+value+"\n"))
-		if err != nil || (len(p.warnings) == 1) != warn {
-			t.Errorf("%s: %+v, %v", value, p, err)
-		}
-	}
-}
-
 func TestUnusualNumbersOfLoopsAreWarnedOf(t *testing.T) {
 	for name, c := range map[string]struct {
 		cores int

@@ -244,7 +244,6 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err := p.checkRoles(file); err != nil {
 		return nil, err
 	}
-	p.warnUnflushed()
 	if err := p.size(c, cores); err != nil {
 		return nil, err
 	}

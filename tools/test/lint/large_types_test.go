@@ -24,7 +24,7 @@ var largeTypes = map[string]int{
 	"broker/replica.Partition":  42,
 	"broker/replica.Set":        44,
 	"engine.Engine":             47,
-	"engine.Log":                54,
+	"engine.Log":                52,
 	"netpoll.Conn":              49,
 	"netpoll.Loop":              55,
 	"perf/suite.plan":           50,

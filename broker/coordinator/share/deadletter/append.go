@@ -75,7 +75,7 @@ func (w *Writer) append(ctx context.Context, id [16]byte, index int32, raw []byt
 	p := t.Partition(index)
 	for {
 		outcome := make(waiter, 1)
-		_, acked, err := p.Append(engine.AppendRequest{Batch: raw, Header: h, Now: now}, replica.Acks{All: true}, outcome, 0)
+		_, acked, err := p.Append(engine.AppendRequest{Batch: raw, Header: h, Flush: true, Now: now}, replica.Acks{All: true}, outcome, 0)
 		if errors.Is(err, engine.ErrBusy) {
 			p.Log().OnRoom(func() { outcome <- engine.ErrBusy })
 		} else if acked || err != nil {

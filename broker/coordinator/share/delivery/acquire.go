@@ -68,7 +68,7 @@ func (q *Queue) offered(own config.ShareGroup) (from, upTo int64, code int16) {
 	if !ok {
 		return from, from, errcode.None
 	}
-	return from, max(from, upTo), errcode.None
+	return from, max(from, q.part.Flushed(upTo)), errcode.None
 }
 
 const (

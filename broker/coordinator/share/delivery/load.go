@@ -49,11 +49,11 @@ func (q *Queue) start() (int64, error) {
 	case config.FromStart:
 		return log.LogStartOffset(), nil
 	case 0:
-		return q.part.HighWatermark(), nil
+		return q.part.Flushed(q.part.HighWatermark()), nil
 	default:
 		found, err := q.part.OffsetForTimestamp(q.o.Now().Add(-back).UnixMilli(), nil)
 		if err == nil && !found.OK {
-			return q.part.HighWatermark(), nil
+			return q.part.Flushed(q.part.HighWatermark()), nil
 		}
 		return found.Offset, err
 	}

@@ -1,0 +1,100 @@
+package engine
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"millrace/internal/disabledrules"
+)
+
+// A log with LogConfig.Caching acknowledges a batch as soon as it is in the ring. Its commit is written and flushed like any other.
+// AckEnd is then AppendedEnd, unless one of these holds it at DurableEnd:
+//
+//   - The directory does not name the log yet (unflushed.go).
+//   - The shard's oldest unflushed commit is older than LogConfig.CachedMillis, so a slow disk still slows its producers.
+//   - A batch that must be flushed first is not: one of a transaction, a large one, or one with AppendRequest.Flush.
+//
+// No timer is needed to release a log, because the flush of its waiting batches looks again.
+
+// cachedMillisMax bounds LogConfig.CachedMillis.
+const cachedMillisMax = 1000
+
+// cachingLasts is for how long after a cached batch an event loop leaves all commits of the shard to the queue.
+const cachingLasts = time.Second
+
+// cachingState is the part of a Log that write caching needs.
+type cachingState struct {
+	named      atomic.Bool  // the file of Engine.unflushed names the log, so that it may acknowledge from memory
+	inDoubt    atomic.Bool  // see InDoubt
+	flushUntil atomic.Int64 // end of the newest batch that is never acknowledged from memory
+	lostEpoch  atomic.Int32 // see SetLostEpoch
+}
+
+// ackCached moves AckEnd to the end of the log, if the log may acknowledge from memory now. endMu must be held.
+func (l *Log) ackCached() {
+	end, cfg := l.appendedEnd.Load(), l.config() // flushUntil is raised before appendedEnd
+	if !cfg.Caching || !l.caching.named.Load() || l.durableEnd.Load() < l.caching.flushUntil.Load() || end <= l.ackEnd.Load() {
+		return
+	}
+	now := l.e.sinceOpened()
+	if since := cmp.Or(l.s.unflushedSince.Load(), now); now-since >= cfg.CachedMillis*int64(time.Millisecond) && !disabledrules.CachedForEver {
+		return
+	}
+	l.ackEnd.Store(end)
+	l.s.cachedAt.Store(now)
+}
+
+// noteCached is ackCached for a batch that has just been appended. mu must be held.
+func (l *Log) noteCached() {
+	if l.caching.named.Load() {
+		l.endMu.Lock()
+		l.ackCached()
+		l.endMu.Unlock()
+	}
+}
+
+// SetLostEpoch names the newest leader epoch at whose start acknowledged records may have been lost, or 0. A caching log accepts one gap
+// in the sequence of each producer from before it.
+func (l *Log) SetLostEpoch(epoch int32) { l.caching.lostEpoch.Store(epoch) }
+
+// lostAt returns the offset at which that epoch begins, or -1 if no gap is accepted. mu must be held.
+func (l *Log) lostAt() int64 {
+	epoch := l.caching.lostEpoch.Load()
+	if epoch == 0 || !l.config().Caching {
+		return -1
+	}
+	_, end := l.epochs.EndOffsetFor(epoch-1, l.end)
+	return end
+}
+
+// noteOldestCommit publishes since when the oldest commit that is not flushed exists. Driver only; mu must be held.
+func (s *Shard) noteOldestCommit() {
+	var since int64
+	switch {
+	case len(s.flight.groups) > 0:
+		since = s.flight.groups[0].commits[0].opened
+	case len(s.commits.closed) > 0:
+		since = s.commits.closed[0].opened
+	case s.commits.open != nil:
+		since = s.commits.open.opened
+	}
+	s.unflushedSince.Store(since)
+}
+
+// caches reports whether the shard has lately acknowledged a batch from memory.
+func (s *Shard) caches() bool {
+	at := s.cachedAt.Load()
+	return at != 0 && s.e.sinceOpened()-at < int64(cachingLasts)
+}
+
+// CachedFor returns an upper bound for the age of the oldest batch that the shard has acknowledged and not flushed, or 0 without one.
+func (s *Shard) CachedFor() time.Duration {
+	if since := s.unflushedSince.Load(); since != 0 && s.cachedAt.Load() >= since {
+		return time.Duration(s.e.sinceOpened() - since)
+	}
+	return 0
+}
+
+// sinceOpened reads a monotonic clock in nanoseconds. It is never 0.
+func (e *Engine) sinceOpened() int64 { return max(1, int64(e.now().Sub(e.opened))) }

@@ -1,0 +1,190 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"millrace/engine/batch"
+	"millrace/engine/disk/simdisk"
+	"millrace/engine/producer"
+	"millrace/internal/testkit/must"
+)
+
+// cachingRig has a caching log and a default one on a disk that completes nothing unless flush is called.
+type cachingRig struct {
+	t        *testing.T
+	disk     *simdisk.Disk
+	o        Options
+	e        *Engine
+	l, plain *Log
+	now      time.Time
+}
+
+var cachingConfig = LogConfig{Caching: true, CachedMillis: 200, RetentionBytes: -1, RetentionMillis: -1}
+
+func newCachingRig(t *testing.T) *cachingRig {
+	r := &cachingRig{t: t, disk: simdisk.New(1), now: time.Unix(1_700_000_000, 0)}
+	r.o = byHand(t, r.disk)
+	r.o.Now = func() time.Time { return r.now }
+	r.e = must.Get(Open(r.o))
+	t.Cleanup(func() { r.e.Abandon() })
+	logs := must.Get(r.e.CreateLogs([]LogSpec{{TopicID: TopicID{1}, Topic: "t", Config: cachingConfig}, {TopicID: TopicID{2}, Topic: "u"}}))
+	r.l, r.plain, r.now = logs[0], logs[1], r.now.Add(time.Second)
+	r.e.StepClock()
+	return r
+}
+
+// cached appends a batch, and reports whether it is acknowledged at once.
+func (r *cachingRig) cached(l *Log) bool {
+	raw, h := testBatch(1, "v", 1000)
+	return must.Get(l.Append(AppendRequest{Batch: raw, Header: h})).LastOffset < l.AckEnd()
+}
+
+func (r *cachingRig) flush() {
+	for r.e.Step() {
+	}
+}
+
+// reopen ends the process, and reports whether the caching log is in doubt afterwards.
+func (r *cachingRig) reopen() bool {
+	if !r.e.closing.Load() {
+		r.e.Abandon()
+	}
+	r.disk.Kill()
+	r.e = must.Get(Open(r.o))
+	if r.l, r.plain = r.e.Log(TopicID{1}, 0), r.e.Log(TopicID{2}, 0); r.plain.InDoubt() {
+		r.t.Error("a log that has never cached is in doubt")
+	}
+	return r.l.InDoubt()
+}
+
+func TestOnlyANamedCachingLogAcknowledgesFromMemory(t *testing.T) {
+	r := newCachingRig(t)
+	if r.cached(r.plain) || !r.cached(r.l) || r.l.DurableEnd() > 0 {
+		t.Fatal("only the caching log must acknowledge before the flush")
+	}
+	if r.flush(); r.l.DurableEnd() != 1 || r.l.s.CachedFor() != 0 {
+		t.Error("the flush was put off")
+	}
+	if r.plain.SetConfig(cachingConfig); r.cached(r.plain) {
+		t.Error("a record was acknowledged before its flush, and nothing on the disk says that there are such")
+	}
+}
+
+// The directory names a log for as long as a crash may have taken what it has acknowledged, whatever the settings are by then.
+func TestDoubtLastsUntilItIsEnded(t *testing.T) {
+	r := newCachingRig(t)
+	r.cached(r.l)
+	r.l.SetConfig(LogConfig{})
+	if r.e.StepClock(); !r.reopen() {
+		t.Fatal("caching was turned off before the flush, and the log is not in doubt")
+	}
+	r.l.SetConfig(LogConfig{})
+	r.e.StepClock()
+	if must.OK(t, r.e.Close(context.Background())); !r.reopen() {
+		t.Fatal("a clean stop has ended the doubt")
+	}
+	r.l.EndDoubt()
+	if r.e.StepClock(); r.reopen() {
+		t.Fatal("the doubt has not ended")
+	}
+	for name, end := range map[string]func(){
+		"a clean stop":   func() { must.OK(t, r.e.Close(context.Background())) },
+		"turning it off": func() { r.l.SetConfig(LogConfig{}); r.flush(); r.e.StepClock() },
+	} {
+		r.l.SetConfig(cachingConfig)
+		r.e.StepClock()
+		cached, want := r.cached(r.l), r.l.AppendedEnd()
+		if end(); !cached || r.reopen() || r.l.AppendedEnd() != want {
+			t.Errorf("after %s the log is in doubt, or ends at %d and not at %d", name, r.l.AppendedEnd(), want)
+		}
+	}
+}
+
+// cachedBesideAStalledDisk returns for how long a log goes on acknowledging records from memory while no flush ends.
+func cachedBesideAStalledDisk(t *testing.T, millis int64) time.Duration {
+	r, cfg := newCachingRig(t), cachingConfig
+	cfg.CachedMillis = millis
+	r.l.SetConfig(cfg)
+	began := r.now
+	for r.cached(r.l) && r.now.Sub(began) < 3*time.Second {
+		r.now = r.now.Add(50 * time.Millisecond)
+	}
+	if got := r.l.s.CachedFor(); got.Round(time.Millisecond) != r.now.Sub(began) {
+		t.Errorf("the oldest cached record has the age %v, not %v", got, r.now.Sub(began))
+	}
+	if r.flush(); r.l.AckEnd() != r.l.AppendedEnd() || r.cached(r.l) != (millis > 0) {
+		t.Error("the log does not go on after the flush")
+	}
+	return r.now.Sub(began)
+}
+
+func TestFlushMillisBoundsWhatIsOnlyInMemory(t *testing.T) {
+	for millis, want := range map[int64]time.Duration{0: 0, 200: 200 * time.Millisecond, 1 << 62: time.Second} {
+		if got := cachedBesideAStalledDisk(t, millis); got != want {
+			t.Errorf("flush.ms=%d: records were acknowledged for %v, not %v", millis, got, want)
+		}
+	}
+}
+
+// cachedInATransaction returns the batches that are acknowledged from memory although they must be flushed, or follow such a one.
+func cachedInATransaction(t *testing.T) (wrong []string) {
+	r := newCachingRig(t)
+	l := &txnLog{Log: r.l, t: t, start: 1}
+	raw, h := testBatch(1, "v", 1000)
+	for name, add := range map[string]func(){
+		"a transaction": func() { l.write(); r.flush(); l.end(true) },
+		"a dead letter": func() { must.Get(r.l.Append(AppendRequest{Batch: raw, Header: h, Flush: true})) },
+		"its batch": func() {
+			raw, h := txnBatch(8, 0, 0)
+			must.Get(r.l.Append(AppendRequest{Batch: raw, Header: h, Origin: Coordinator}))
+		},
+	} {
+		if add(); r.cached(r.l) {
+			wrong = append(wrong, name)
+		}
+		if r.flush(); !r.cached(r.l) {
+			t.Errorf("after the flush of %s nothing is cached", name)
+		}
+	}
+	return wrong
+}
+
+func TestTransactionsWaitForTheFlush(t *testing.T) {
+	if wrong := cachedInATransaction(t); len(wrong) > 0 {
+		t.Error(wrong)
+	}
+}
+
+func TestProducerMaySkipWhatTheLogHasLost(t *testing.T) {
+	r := newCachingRig(t)
+	send := func(epoch, sequence int32) error {
+		b := batch.NewBuilder(0, 0)
+		b.SetProducer(7, 0, sequence)
+		b.Append(1000, nil, nil, nil)
+		raw := b.Build()
+		_, err := r.l.Append(AppendRequest{Batch: raw, Header: must.Get(batch.ParseHeader(raw)), LeaderEpoch: epoch})
+		return err
+	}
+	for sequence := range int32(10) {
+		must.OK(t, send(1, sequence))
+	}
+	must.OK(t, r.l.BeginEpoch(3))
+	if err := send(3, 15); !errors.Is(err, producer.ErrOutOfOrderSequence) {
+		t.Errorf("a gap without a loss: %v", err)
+	}
+	if r.l.SetLostEpoch(3); !errors.Is(send(3, 1), producer.ErrOutOfOrderSequence) {
+		t.Error("the log stores an old batch again")
+	}
+	for sequence, want := range map[int32]bool{10: false, 15: true} {
+		if r.l.TakesOnTrust(&batch.Header{ProducerID: 7, BaseSequence: sequence}) != want {
+			t.Errorf("sequence %d must be taken on trust: %t", sequence, want)
+		}
+	}
+	must.OK(t, send(3, 15))
+	if err := send(3, 20); !errors.Is(err, producer.ErrOutOfOrderSequence) {
+		t.Errorf("a second gap: %v", err)
+	}
+}
