@@ -17,7 +17,8 @@ perf/out/<time>/kafka.json after each row.
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
   --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
   --cluster        only the loads of three nodes
-  --systems LIST   only loads, on these: D2, K1, K2 (Kafka with flush.messages=1), K0, D2+log, D2+header, other, null+wait
+  --systems LIST   only loads, on these: D2, cached (Millrace with write caching), K1, K2 (Kafka with flush.messages=1),
+                   K0, D2+log, D2+header, other, null+wait
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"
   --binary FILE    the Millrace binary (default: a new build)
   --settings LIST  further settings of that binary: name=value, separated by commas

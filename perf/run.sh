@@ -17,7 +17,7 @@ CPU profile and an allocation profile of every row, and flame graphs where perf 
   --command-config FILE   with --brokers: Kafka's client settings for TLS and SASL
   --rows LIST      only these, separated by commas; W3* means all that begin so (perf/README.md lists them);
                    cores: the costs of each thread with 16 loops and 8 shards, and a model of 16 and 64 cores
-  --systems LIST   only these: null, null+write, null+flush, null+wait, D1, D2, D2+log; with --cluster null, D2, D2x3
+  --systems LIST   only these: null, null+flush, null+wait, cached, D2, D2+log; with --cluster null, D2, D2x3, cachedx3
   --binary FILE    the Millrace binary (default: a new build)
   --port N         the brokers listen on consecutive ports from N on (default: on free ones)
   --out DIR        where the results go

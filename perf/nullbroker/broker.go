@@ -20,8 +20,7 @@ type options struct {
 	addr       string
 	partitions int
 	loops      int
-	write      bool     // the batches of every turn, before they are answered
-	flush      bool     // likewise, durably
+	flush      bool     // the batches of every turn are written durably before they are answered
 	wait       bool     // likewise, and the loop does nothing else meanwhile
 	followers  []string // with wait: addresses of the followers
 	dir        string
@@ -40,7 +39,7 @@ type broker struct {
 
 	topics  atomic.Pointer[topics] // replaced, never changed
 	mu      sync.Mutex             // held while it is replaced
-	journal []*journal             // with --write or --flush, one for each loop
+	journal []*journal             // with --flush or --wait, one for each loop
 
 	nextProducer     atomic.Int64
 	batches, records atomic.Int64
@@ -67,7 +66,7 @@ func start(o options) (*broker, error) {
 	if b.net, err = netpoll.New(netpoll.Options{Loops: o.loops}, b); err != nil {
 		return nil, err
 	}
-	if o.write || o.flush || o.wait {
+	if o.flush || o.wait {
 		for i, l := range b.net.Loops() {
 			j, err := openJournal(o, i)
 			if err != nil {

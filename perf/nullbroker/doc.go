@@ -3,13 +3,13 @@
 // the batch headers, answers them with ascending offsets, and keeps nothing.
 //
 //	netpoll loop --> header --> Produce: walk, count ------------------> answer
-//	                       \                  \--write, --flush, --wait: gather, one write a turn --> answer
+//	                       \                  \--flush, --wait: gather, one write a turn --> answer
 //	                        +-> ApiVersions, Metadata, CreateTopics, InitProducerId (kmsg)
 //
-// With --write every loop has one pre-written file, and the batches of a turn are
-// written to it with O_DIRECT before they are answered, with --flush with RWF_DSYNC as
-// well; what arrives while a write is in flight is the next write. That is the least that
-// a broker must do whose acknowledgement means written, or durable, without log, index,
+// With --flush every loop has one pre-written file, and the batches of a turn are
+// written to it with O_DIRECT and RWF_DSYNC before they are answered;
+// what arrives while a write is in flight is the next write. That is the least that
+// a broker must do whose acknowledgement means durable, without log, index,
 // checksum or replication.
 //
 // With --wait the loop writes by itself and does nothing else meanwhile. That is the simplest durable broker there can be, and

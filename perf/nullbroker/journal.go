@@ -16,7 +16,6 @@ type journal struct {
 	file  disk.File
 	queue disk.Queue
 	how   string
-	flush bool
 	now   disk.NowWriter // with --wait: queue; the loop waits for its writes
 	size  int64
 	pos   int64
@@ -47,7 +46,7 @@ func openJournal(o options, index int) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{flush: o.flush || o.wait, size: disk.AlignDown(o.fileBytes)}
+	j := &journal{size: disk.AlignDown(o.fileBytes)}
 	if j.size < 1<<20 {
 		return nil, fmt.Errorf("--file-bytes %d: at least 1 MiB is needed", o.fileBytes)
 	}
@@ -75,10 +74,7 @@ func openJournal(o options, index int) (*journal, error) {
 	if warning != "" {
 		fmt.Fprintln(os.Stderr, "nullbroker:", warning)
 	}
-	j.how = "one write a turn by " + disk.BackendOf(j.queue)
-	if j.flush {
-		j.how = "one durable write a turn by " + disk.BackendOf(j.queue)
-	}
+	j.how = "one durable write a turn by " + disk.BackendOf(j.queue)
 	if o.wait {
 		j.now, j.how = j.queue.(disk.NowWriter), "one durable write a turn, for which the loop waits"
 	}
@@ -149,7 +145,7 @@ func (j *journal) submit() {
 	}
 	if j.broken == nil {
 		j.wrap(n)
-		j.broken = errors.Join(j.queue.Write(j.file, g.data[:n:n], j.pos, j.flush, 1), j.queue.Submit())
+		j.broken = errors.Join(j.queue.Write(j.file, g.data[:n:n], j.pos, true, 1), j.queue.Submit())
 	}
 	if j.broken != nil {
 		j.finish()

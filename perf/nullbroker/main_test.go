@@ -31,7 +31,7 @@ func startBroker(t *testing.T, o options) *broker {
 // TestFranzProducesDenseOffsets runs a real client against every way of answering.
 func TestFranzProducesDenseOffsets(t *testing.T) {
 	for _, o := range []options{
-		{loops: 1}, {loops: 2}, {loops: 1, write: true, io: "auto"}, {loops: 1, flush: true, io: "auto"}, {loops: 1, wait: true, io: "auto"}, {loops: 2, flush: true, io: "pwrite"},
+		{loops: 1}, {loops: 2}, {loops: 1, flush: true, io: "auto"}, {loops: 1, wait: true, io: "auto"}, {loops: 2, flush: true, io: "pwrite"},
 	} {
 		for name, more := range map[string][]kgo.Opt{
 			"defaults": nil,
@@ -39,7 +39,7 @@ func TestFranzProducesDenseOffsets(t *testing.T) {
 			"acks=0":   {kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.NoAck())},
 			"old":      {kgo.MaxVersions(kversion.V2_3_0()), kgo.ProducerBatchCompression(kgo.NoCompression())},
 		} {
-			t.Run(fmt.Sprintf("loops=%d,write=%t,flush=%t,%s", o.loops, o.write, o.flush, name), func(t *testing.T) {
+			t.Run(fmt.Sprintf("loops=%d,flush=%t,wait=%t,%s", o.loops, o.flush, o.wait, name), func(t *testing.T) {
 				b := startBroker(t, o)
 				cl, err := kgo.NewClient(append(more, kgo.SeedBrokers(b.addr.String()), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))...)
 				if err != nil {

@@ -95,6 +95,9 @@ func (d *comparisonFile) replaces(root string) (another bool, err error) {
 
 // publish writes the result file, the sections of the pages and the picture into the repository at root.
 func (d *comparisonFile) publish(root string) error {
+	if slices.ContainsFunc(d.Rows, (*rowRecord).caches) {
+		return errors.New("the pages show Millrace with its defaults, and this run has rows with write caching")
+	}
 	d = d.withSeldomRows(root)
 	another, err := d.replaces(root)
 	if err != nil {
@@ -142,6 +145,17 @@ func (row *rowRecord) system(name string) *systemRecord {
 	}
 	return &systemRecord{}
 }
+
+// ours returns the system that the tables compare with the row's others: Millrace with write caching if that has run, or else with its defaults.
+func (row *rowRecord) ours() *systemRecord {
+	if row.caches() {
+		return row.system(sysCached)
+	}
+	return row.system(sysD2)
+}
+
+// caches reports whether Millrace has run the row with write caching.
+func (row *rowRecord) caches() bool { return row.system(sysCached).System != "" }
 
 // repetitions returns a sentence for each commit at which --repeat has measured some of the rows.
 func repetitions(rows []*rowRecord) (text string) {
@@ -212,7 +226,7 @@ func (d *comparisonFile) idleBrokers() string {
 // systemName returns what the page calls a system.
 func systemName(system string) string {
 	return map[string]string{
-		sysD2: "Millrace, flushing", sysD2Log: "Millrace, writing twice", sysOther: "The other Millrace", sysD2Header: "Millrace, checking only headers",
+		sysD2: "Millrace, flushing", sysCached: "Millrace, caching", sysD2Log: "Millrace, writing twice", sysOther: "The other Millrace", sysD2Header: "Millrace, checking only headers",
 		sysKafka1: "Kafka, not flushing", sysKafka2: "Kafka, flushing", sysKafka0: "Kafka, not flushing, default back-off",
 		sysNullWait: "The null broker",
 	}[single(system)]

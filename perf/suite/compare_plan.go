@@ -36,7 +36,7 @@ type plan struct {
 }
 
 // comparedSystems has the systems that --systems may name. Rows of three nodes run them as clusters.
-var comparedSystems = []string{sysD2, sysKafka1, sysKafka2, sysKafka0, sysD2Log, sysD2Header, sysOther, sysNullWait}
+var comparedSystems = []string{sysD2, sysCached, sysKafka1, sysKafka2, sysKafka0, sysD2Log, sysD2Header, sysOther, sysNullWait}
 
 // nullRows are the rows that the null broker can run. It has no records for a consumer, and no TLS.
 var nullRows = []string{"W1", "W2", "X-W1"}
@@ -71,7 +71,7 @@ func parsePlan(args []string) (*plan, error) {
 	if err := fs.Parse(args); err != nil {
 		return nil, err
 	}
-	p.unpinned = p.other != "" || slices.Contains(p.systems, sysD2Log)
+	p.unpinned = p.other != "" || slices.Contains(p.systems, sysD2Log) || slices.Contains(p.systems, sysD2) && slices.Contains(p.systems, sysCached)
 	pick(&p.options, &p.rounds, 0, 1)
 	if p.brief {
 		p.rounds = cmp.Or(p.rounds, calmMin)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,7 +40,9 @@ func warmupCapOf(p *plan, r *workload, system string) time.Duration {
 func replicatedRows(s setup, waiting *workload) (rows []*workload) {
 	loads := []*workload{waiting, requestRow("lz4", 8), requestRow("lz4", fullBatch)}
 	if s.onVolume() {
-		loads = append(loads, replicatedBacklogRow())
+		alone := *waiting
+		alone.id, alone.title, alone.args, alone.optional = "W1-1", "One task that waits for each record of 256 B", []string{"-c", "1"}, true
+		loads = slices.Concat(loads[:1], []*workload{&alone}, loads[1:], []*workload{replicatedBacklogRow()})
 	}
 	for _, load := range loads {
 		r := *load
@@ -166,7 +169,7 @@ func replicatedIntro(first *rowRecord) string {
 // warmupRemark returns the sentences that say how quickly the systems of a replicated row were warm, or "".
 func (row *rowRecord) warmupRemark() string {
 	var all []string
-	if ours := row.system(sysD2).Warmup.Slices; len(ours) > 0 && row.Unit == unitRecords {
+	if ours := row.ours().Warmup.Slices; len(ours) > 0 && row.Unit == unitRecords {
 		all = append(all, fmt.Sprintf("The first slice of the new cluster had %s %s.", digits(ours[0].Rate), row.Unit))
 	}
 	if seconds := row.system(sysKafka1).Warmup.Seconds; seconds > 0 {

@@ -25,7 +25,7 @@ func writeSharing(b *strings.Builder, rows []*rowRecord) {
 	b.WriteString(sharingIntro(rows[0]))
 	b.WriteString("| Neighbour | Broker | Application's median / p99, ms | Neighbour, MB/s | Stall / write, ms | Ratio of medians | Ratio of MB/s |\n|---|---|---|---|---|---|---|\n")
 	for _, row := range rows {
-		name, ours := fmt.Sprintf("%s (%s)", row.Title, row.ID), row.system(sysD2)
+		name, ours := fmt.Sprintf("%s (%s)", row.Title, row.ID), row.ours()
 		if _, complete := row.calmRounds(); complete == 0 {
 			fmt.Fprintf(b, "| %s | not measured | | | | | |\n", name)
 			continue

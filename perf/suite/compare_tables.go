@@ -68,13 +68,16 @@ func writeLoads(b *strings.Builder, rows []*rowRecord, header string, cells func
 	header += "\n" + strings.Repeat("|---", columns) + "|\n"
 	var besideKafka, besideOthers string
 	for _, row := range rows {
-		ours := row.system(sysD2)
+		ours := row.ours()
 		others := slices.DeleteFunc(slices.Clone(row.Systems), func(s *systemRecord) bool { return s == ours })
 		if len(others) == 0 {
 			others = append(others, &systemRecord{System: sysKafka1})
 		}
 		for _, theirs := range others {
 			load, table := fmt.Sprintf("%s (%s)", row.Title, row.ID), &besideKafka
+			if row.caches() {
+				load += ", with write caching"
+			}
 			if single(theirs.System) != sysKafka1 {
 				load += ". Compared with: " + systemName(theirs.System)
 			}
@@ -123,7 +126,7 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 	b.WriteString("| Load | Three nodes | Compared with | Ratio | Ratio of CPU time |\n|---|---|---|---|---|\n")
 	for _, row := range rows {
 		if len(row.Systems) < 2 {
-			fmt.Fprintf(b, "| %s (%s) | %s | | | |\n", row.Title, row.ID, cmp.Or(row.rate(row.system(sysD2)), "not measured"))
+			fmt.Fprintf(b, "| %s (%s) | %s | | | |\n", row.Title, row.ID, cmp.Or(row.rate(row.ours()), "not measured"))
 			continue
 		}
 		ours := row.Systems[0]
@@ -142,7 +145,7 @@ func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
 		"The disk's own rate is measured before and after a row. It varies, so a share can exceed 1. Three replicas have a third of it each.\n\n" +
 		"| Load | The disk itself, MB/s | Stored, MB/s: Millrace, Kafka | Share of the disk's rate | Ratio |\n|---|---|---|---|---|\n"
 	for _, row := range rows {
-		ours, theirs, disk := row.system(sysD2), row.system(sysKafka1), middle(row.DiskRates)
+		ours, theirs, disk := row.ours(), row.system(sysKafka1), middle(row.DiskRates)
 		if disk == 0 {
 			continue
 		}
@@ -200,7 +203,7 @@ func (row *rowRecord) held(s *systemRecord) bool {
 }
 
 // measured reports whether a row exists and has Millrace's rate.
-func (row *rowRecord) measured() bool { return row != nil && row.rate(row.system(sysD2)) != "" }
+func (row *rowRecord) measured() bool { return row != nil && row.rate(row.ours()) != "" }
 
 // both returns a figure of two systems, divided by scale. It is "" if neither has the figure.
 func (row *rowRecord) both(ours, theirs *systemRecord, figure string, scale float64) string {

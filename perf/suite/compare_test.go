@@ -177,6 +177,7 @@ func TestFlagsChooseRowsAndSystems(t *testing.T) {
 		"--rows X-tls --systems D2,other --other old":           "X-tls D2x3+tls otherx3+tls",
 		"--rows V-compact,V-verify,V-bulkx3,D-old1 --other old": "D-old1 D2 K1 other; V-compact D2 other; V-verify D2 other; V-bulkx3 D2x3 otherx3",
 		"--rows V-compact,V-verify,V-bulkx3 --systems D2,K1":    "V-compact D2 K1; V-verify D2; V-bulkx3 D2x3 K1x3",
+		"--rows W1,V-W1x3,V-far-old1 --systems cached,K1":       "W1 cached K1; V-W1x3 cachedx3 K1x3; V-far-old1 cached K1",
 		"--rows W99":      "no row is called W99",
 		"--systems other": "the system other needs --other",
 	} {

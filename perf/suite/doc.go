@@ -6,7 +6,7 @@
 //	                         +- a row and a system: new directory, start, load, sample, read back, stop
 //
 // A row is a load, and a system is a broker with its configuration: Millrace with flushes (D2), Millrace with
-// acknowledgements after the write (D1), the null broker, the null broker with one durable write per turn of its event
+// write caching (cached), the null broker, the null broker with one durable write per turn of its event
 // loop, and Apache Kafka with its defaults (K1) and with flushes (K2). Clusters of three brokers are separate systems
 // (D2x3, K1x3) with separate rows. Their results are valid only if all replicas stayed in sync and are equal after the
 // run.

@@ -161,14 +161,12 @@ func (r *result) engines(srv *server, o *observed, requests, gb float64) {
 	}
 	r.set(emptyTurns, delta("millrace_loop_empty_turns_total")/delta("millrace_loop_turns_total"))
 	r.set("gc_share", o.to.most(func(n nodeSample) float64 { return n.metrics["go_memstats_gc_cpu_fraction"] }))
-	if srv.flushing() {
-		r.set("flush_us", o.to.most(func(n nodeSample) float64 {
-			if n.metrics["millrace_shard_flush_uses_dsync"] > 0 {
-				return n.metrics["millrace_shard_flush_dsync_median_nanoseconds"]
-			}
-			return n.metrics["millrace_shard_flush_fdatasync_median_nanoseconds"]
-		})/1e3)
-	}
+	r.set("flush_us", o.to.most(func(n nodeSample) float64 {
+		if n.metrics["millrace_shard_flush_uses_dsync"] > 0 {
+			return n.metrics["millrace_shard_flush_dsync_median_nanoseconds"]
+		}
+		return n.metrics["millrace_shard_flush_fdatasync_median_nanoseconds"]
+	})/1e3)
 	wraps := math.Inf(1)
 	for i := range srv.nodes {
 		written := o.to.nodes[i].metrics["millrace_shard_wal_bytes_total"] - o.start.nodes[i].metrics["millrace_shard_wal_bytes_total"]

@@ -64,7 +64,7 @@ func parseGate(args []string) (*gate, error) {
 	fs.BoolVar(&g.update, "update", false, "only record the counts")
 	fs.StringVar(&g.other, "other", "", "the Millrace binary to compare with")
 	only := fs.String("only", "", "speed or counts (default: both)")
-	if err := g.parse(fs, append([]string{"--quick", "--systems", "null,D1,D2", "--out", "perf/out/gate"}, args...)); err != nil {
+	if err := g.parse(fs, append([]string{"--quick", "--systems", "null,D2", "--out", "perf/out/gate"}, args...)); err != nil {
 		return nil, err
 	}
 	g.profileNull = false

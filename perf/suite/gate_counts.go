@@ -157,7 +157,7 @@ func runsOf(suspects []string) (rows, systems []string) {
 		if strings.HasSuffix(s, "of_null") {
 			systems = append(systems, sysNull)
 		} else if strings.HasSuffix(s, "of_same") {
-			systems = append(systems, sameWithoutStore[fields[1]])
+			systems = append(systems, sysNullFlush)
 		}
 	}
 	return rows, systems
@@ -221,7 +221,7 @@ func recordOf(d *document) *gateRecord {
 		}
 	}
 	for _, r := range d.Rows {
-		if r.System != sysD1 && r.System != sysD2 {
+		if r.System != sysD2 {
 			continue
 		}
 		figures := map[string]float64{}

@@ -28,13 +28,10 @@ const (
 	limitDeviceSixth = "device/6"
 )
 
-// sameWithoutStore has the null brokers that write to the device in the same way as the systems before they acknowledge.
-var sameWithoutStore = map[string]string{sysD1: sysNullWrite, sysD2: sysNullFlush}
-
 // limits computes the limit of every result, and marks rows in which the load generator may be the bottleneck.
 func (s *suite) limits(all []*result) {
 	for _, r := range all {
-		null, same := find(all, r.Row, sysNull), find(all, r.Row, sameWithoutStore[r.System])
+		null, same := find(all, r.Row, sysNull), find(all, r.Row, sysNullFlush)
 		ratio := func(name string, limit float64) {
 			if limit > 0 {
 				r.Limit = name
@@ -45,7 +42,7 @@ func (s *suite) limits(all []*result) {
 		if null != nil {
 			r.set("of_null", r.get("rate")/null.get("rate"))
 			r.set("cpu_of_null", r.get("us_per_msg")/null.get("us_per_msg"))
-			ours := r.System == sysD1 || r.System == sysD2
+			ours := r.System == sysCached || r.System == sysD2
 			if ours && null.get("rate") < clientAhead*r.get("rate") {
 				r.mark("client-bound")
 			}
@@ -53,11 +50,11 @@ func (s *suite) limits(all []*result) {
 		if client, broker := r.get("client_cores"), r.get("broker_cores"); null == nil && r.Brokers == 0 && client > broker && client+broker > busyCores*processors() {
 			r.mark("client-bound")
 		}
-		if same != nil {
+		if same != nil && r.System == sysD2 {
 			r.set("of_same", r.get("rate")/same.get("rate"))
 		}
 		switch {
-		case r.System != sysD1 && r.System != sysD2:
+		case r.System != sysCached && r.System != sysD2:
 		case strings.HasSuffix(r.Row, securedSuffix):
 			s.limitSecured(r, all)
 		case strings.HasPrefix(r.Row, "W3"), strings.HasPrefix(r.Row, "W4-1"):
@@ -65,7 +62,7 @@ func (s *suite) limits(all []*result) {
 				ratio("one partition", one.get("rate"))
 				break
 			}
-			if device := s.limit(figureDeviceRate) / max(1, r.get("own_bytes")); device > 0 && r.System == sysD2 {
+			if device := s.limit(figureDeviceRate) / max(1, r.get("own_bytes")); device > 0 {
 				r.Limit = limitDevice
 				r.set("limit", device)
 				r.set("ratio", r.get("mb")/device)
@@ -85,7 +82,7 @@ func (s *suite) limits(all []*result) {
 		case r.Row == "S1" && r.System == sysD2 && same != nil:
 			ratio("null+flush", same.get("rate"))
 		case strings.HasPrefix(r.Row, "OL"), null == nil:
-		case r.System == sysD1:
+		case r.System == sysCached:
 			ratio("null", null.get("rate"))
 		default:
 			limit, name := null.get("rate"), "null"

@@ -68,6 +68,9 @@ func (s *suite) clusterLineUp() (all []*contender) {
 			add(profileRow(w.beside), sysNull, sysD2)
 		}
 		add(w, w.systems...)
+		if w.beside != "" && slices.Contains(s.opts.systems, sysCachedx3) {
+			add(w, sysCachedx3)
+		}
 	}
 	return all
 }

@@ -10,8 +10,8 @@ import (
 	"millrace/internal/testkit/process"
 )
 
-// unflushedSettings make a broker of system D1. The largest value of the setting would not: it is Kafka's default, and counts as not set.
-const unflushedSettings = "log.flush.interval.messages=1000000000\n"
+// cachingSettings make a broker of the system cached. As the default of all topics, they also cover those that a load generator creates.
+const cachingSettings = "log.write.caching=true\n"
 
 // prepareMillrace writes the configuration and sets the command of each node.
 func (s *suite) prepareMillrace(srv *server, w *workload) error {
@@ -24,8 +24,8 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 	switch single(srv.system) {
 	case sysOther:
 		program = s.opts.other
-	case sysD1:
-		settings = unflushedSettings
+	case sysCached:
+		settings = cachingSettings
 	case sysD2Log:
 		settings = "millrace.wal.keep.batch.bytes=-1\n"
 	}

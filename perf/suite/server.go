@@ -19,9 +19,8 @@ const (
 	sysD2Log     = "D2+log"     // as D2, and large batches go through the write-ahead log, too; only if it is asked for
 	sysD2Header  = "D2+header"  // as D2, on a topic with millrace.compressed.validation=header
 	sysOther     = "other"      // as D2, with the Millrace binary of --other
-	sysD1        = "D1"         // Millrace with acknowledgements after the write, without a flush
+	sysCached    = "cached"     // Millrace with log.write.caching=true: it acknowledges records from memory
 	sysNull      = "null"       // a null broker: it parses requests and stores nothing
-	sysNullWrite = "null+write" // the same, with a write to the device
 	sysNullFlush = "null+flush" // the same, with a durable write
 	sysNullWait  = "null+wait"  // the same, and its event loop waits for the write: the simplest durable broker
 	sysKafka1    = "K1"         // Apache Kafka with its defaults: it does not flush
@@ -30,6 +29,7 @@ const (
 	sysRemote    = "remote"     // brokers that run elsewhere; their server has no nodes
 
 	sysD2x3     = "D2x3"             // three nodes of Millrace; topics have three replicas and min.insync.replicas=2
+	sysCachedx3 = sysCached + "x3"   // the same with write caching
 	sysKafka1x3 = "K1x3"             // the same with K1
 	sysNullx3   = sysNullWait + "x3" // null+wait with two followers, which flush each write too
 )
@@ -38,7 +38,7 @@ const (
 const peerTLSSuffix = "+tls"
 
 // systemOrder is the order of systems in tables.
-var systemOrder = []string{sysNull, sysNullWrite, sysNullFlush, sysNullWait, sysD1, sysD2, sysD2Log, sysKafka1, sysD2x3, sysKafka1x3}
+var systemOrder = []string{sysNull, sysNullFlush, sysNullWait, sysCached, sysD2, sysD2Log, sysKafka1, sysCachedx3, sysD2x3, sysKafka1x3}
 
 // clusterNodes is the number of brokers of a cluster, and of replicas of its topics.
 const clusterNodes = 3
@@ -81,11 +81,6 @@ func (srv *server) leader() *process.Process { return srv.nodes[srv.lead] }
 
 // millrace reports whether the brokers are Millrace's.
 func (srv *server) millrace() bool { return srv.nodes[0].Admin != "" }
-
-// flushing reports whether the brokers are Millrace's and flush before they acknowledge.
-func (srv *server) flushing() bool {
-	return srv.millrace() && srv.system != sysD1
-}
 
 // serve starts a system with an empty directory and waits until it is ready.
 func (s *suite) serve(ctx context.Context, system string, w *workload) (*server, error) {
@@ -149,9 +144,9 @@ func (s *suite) prepare(ctx context.Context, srv *server, w *workload) error {
 		srv.nodes = append(srv.nodes, nd)
 	}
 	switch single(srv.system) {
-	case sysD1, sysD2, sysD2Log, sysOther:
+	case sysCached, sysD2, sysD2Log, sysOther:
 		return s.prepareMillrace(srv, w)
-	case sysNull, sysNullWrite, sysNullFlush, sysNullWait:
+	case sysNull, sysNullFlush, sysNullWait:
 		s.prepareNull(srv, clients)
 		return nil
 	case sysKafka0, sysKafka1:

@@ -140,7 +140,7 @@ const wrapsWanted = 3
 func (s *suite) one(ctx context.Context, p *contender) *result {
 	t := s.trialOf(p, "bench")
 	err, r := s.try(ctx, t), t.result
-	if wraps, ok := r.Figures["wraps"]; ok && t.srv.flushing() && !p.row.light && wraps < wrapsWanted {
+	if wraps, ok := r.Figures["wraps"]; ok && !p.row.light && wraps < wrapsWanted {
 		r.mark(fmt.Sprintf("WAL only %.1fx", wraps))
 	}
 	if r.void() {

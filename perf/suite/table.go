@@ -82,7 +82,7 @@ var columns = []column{
 	{name: "steal", head: "steal %", help: "share of the CPU time that the host withheld: it shows in the p99", show: percent},
 	{name: "wraps", head: "WAL x", help: "times that the write-ahead log was gone through", show: fixed(1)},
 	{name: "of_null", head: "/null", help: "rate against the null broker's", show: fixed(2)},
-	{name: "of_same", head: "/null+", help: "against the null broker that writes (D1) or flushes (D2), too", show: fixed(2)},
+	{name: "of_same", head: "/null+", help: "against the null broker that flushes, too", show: fixed(2)},
 	{name: "of_one", head: "/one", help: "rate against the same load on one broker (D2)", show: fixed(2), cluster: true},
 	{name: "ratio", head: "ratio", help: "rate (or cost) against the limit that is named", show: fixed(2)},
 }

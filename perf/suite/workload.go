@@ -110,12 +110,12 @@ func (w *workload) ringBytes() int64 {
 }
 
 var (
-	all6    = []string{sysNull, sysNullWrite, sysD1, sysNullFlush, sysNullWait, sysD2}
-	all5    = []string{sysNull, sysNullWrite, sysD1, sysNullFlush, sysD2}
-	simple2 = []string{sysNullWait, sysD2}
-	bounds3 = []string{sysNull, sysD1, sysD2}
-	bounds2 = []string{sysNull, sysD2}
-	classes = []string{sysD1, sysD2}
+	all5     = []string{sysNull, sysCached, sysNullFlush, sysNullWait, sysD2}
+	all4     = []string{sysNull, sysCached, sysNullFlush, sysD2}
+	simple2  = []string{sysNullWait, sysD2}
+	bounds3  = []string{sysNull, sysCached, sysD2}
+	bounds2  = []string{sysNull, sysD2}
+	promises = []string{sysCached, sysD2}
 )
 
 // raw returns arguments for the load generator without a client library.
@@ -154,16 +154,16 @@ func workloads() []*workload {
 		return w
 	}
 	rows := []*workload{
-		{id: "W1", title: "one client (franz-go), 128 tasks, 256 B, no linger", args: []string{"-c", "128"}, size: recordSmall, systems: all6, quick: true, main: true, run: runProduce},
-		{id: "W1-raw", title: "one connection, 128 requests of one record in flight", args: raw(1, 128), size: recordSmall, perRequest: 1, systems: all5, quick: true, run: runProduce},
+		{id: "W1", title: "one client (franz-go), 128 tasks, 256 B, no linger", args: []string{"-c", "128"}, size: recordSmall, systems: all5, quick: true, main: true, run: runProduce},
+		{id: "W1-raw", title: "one connection, 128 requests of one record in flight", args: raw(1, 128), size: recordSmall, perRequest: 1, systems: all4, quick: true, run: runProduce},
 		{id: "W1-16p", title: "as W1, 16 partitions", partitions: 16, args: []string{"-c", "128"}, size: recordSmall, systems: bounds3, run: runProduce},
 		{id: "W1-acks1", title: "as W1, acks=1", args: []string{"-c", "128", "--acks", "1"}, size: recordSmall, systems: bounds3, run: runProduce},
-		{id: "W2", title: "128 connections, one record a request, one in flight", args: raw(128, 1), size: recordSmall, perRequest: 1, systems: all5, quick: true, main: true, run: runProduce},
+		{id: "W2", title: "128 connections, one record a request, one in flight", args: raw(128, 1), size: recordSmall, perRequest: 1, systems: all4, quick: true, main: true, run: runProduce},
 		{id: "W2-acks1", title: "as W2, acks=1", args: raw(128, 1, "--acks", "1"), size: recordSmall, perRequest: 1, systems: bounds3, run: runProduce},
 		{id: "W2-1", title: "as W2, one connection", args: raw(1, 1), size: recordSmall, perRequest: 1, systems: bounds3, window: 5 * time.Second, run: runProduce},
 		{id: "W2-1024", title: "as W2, 1024 connections", args: raw(1024, 1), size: recordSmall, perRequest: 1, systems: bounds3, run: runProduce},
 		batched("W3-16K", 16, 4, 4, bounds3, true),
-		batched("W3-64K", 64, 4, 4, all5, true),
+		batched("W3-64K", 64, 4, 4, all4, true),
 		batched("W3-1M", 1000, 4, 4, bounds3, true), // the largest round number below max.message.bytes
 		batched("W3-64K-1", 64, 1, 1, bounds3, false),
 		batched("W3-64K-16", 64, 16, 16, bounds3, false),
@@ -191,35 +191,35 @@ func workloads() []*workload {
 		rows = append(rows, &workload{
 			id: "W5-" + strconv.Itoa(n), title: "tail: a producer at half of W3-64K's rate, " + strconv.Itoa(n) + " readers of everything",
 			partitions: 4, args: append(raw(4, 5, "-m", "end-to-end", "--consumers", strconv.Itoa(n)), kib(64)...), size: recordLarge, perRequest: 64, consumers: n,
-			share: 0.5 / float64(max(1, n/4)), of: "W3-64K", systems: classes, quick: n < 16, large: true, run: runTail,
+			share: 0.5 / float64(max(1, n/4)), of: "W3-64K", systems: promises, quick: n < 16, large: true, run: runTail,
 		})
 	}
 	for _, n := range []int{1, 4} {
 		rows = append(rows, &workload{
 			id: "W6-" + strconv.Itoa(n), title: "catch-up of a backlog larger than memory, " + strconv.Itoa(n) + " readers", consumers: n, size: recordLarge,
-			partitions: 4, args: append(raw(4, 5), kib(64)...), systems: classes, quick: n == 1, large: true, cold: true, run: runCatchUp,
+			partitions: 4, args: append(raw(4, 5), kib(64)...), systems: promises, quick: n == 1, large: true, cold: true, run: runCatchUp,
 		})
 	}
 	rows = append(rows,
 		&workload{
 			id: "W6-live", title: "produce at a quarter of W3-64K's rate, while one reader catches up", consumers: 1, size: recordLarge, perRequest: 64,
-			partitions: 4, args: append(raw(4, 5), kib(64)...), share: 0.25, of: "W3-64K", systems: classes, large: true, cold: true, run: runCatchUpLive,
+			partitions: 4, args: append(raw(4, 5), kib(64)...), share: 0.25, of: "W3-64K", systems: promises, large: true, cold: true, run: runCatchUpLive,
 		},
 		&workload{
 			id: soakID, title: "mixed: W3 at 0.3, a tail reader, a reader that catches up, metadata and offset commits",
 			consumers: 1, size: recordLarge, perRequest: 64,
 			partitions: 4, args: append(raw(4, 5, "-m", "end-to-end"), kib(64)...),
-			share: 0.3, of: "W3-64K", systems: classes, quick: true, large: true, run: runMixed,
+			share: 0.3, of: "W3-64K", systems: promises, quick: true, large: true, run: runMixed,
 		},
 		&workload{
 			id: "S1", title: "one librdkafka producer, 128 tasks, 256 B, linger 0",
-			generator: withRdkafka, size: recordSmall, systems: all5, quick: true, main: true, run: runRdkafka,
+			generator: withRdkafka, size: recordSmall, systems: all4, quick: true, main: true, run: runRdkafka,
 		},
 	)
 	for _, percent := range []int{50, 70, 90} {
 		rows = append(rows, &workload{
 			id: "OL-" + strconv.Itoa(percent), title: "open loop at " + strconv.Itoa(percent) + " % of W2's rate",
-			args: raw(128, 5), size: recordSmall, perRequest: 1, share: float64(percent) / 100, of: "W2", systems: classes, quick: percent == 70, run: runProduce,
+			args: raw(128, 5), size: recordSmall, perRequest: 1, share: float64(percent) / 100, of: "W2", systems: promises, quick: percent == 70, run: runProduce,
 		})
 	}
 	return slices.Concat(rows, secured(rows), applications(), memberships())
