@@ -153,6 +153,10 @@ func (b *Broker) writeEngineMetrics(w io.Writer) {
 			promtext.Sample(w, c.n(s), "millrace_shard_", c.name, `{shard="`, strconv.Itoa(s.Shard), `",io="`, s.Backend, `"}`)
 		}
 	}
+	promtext.Declare(w, "shard_cached_age_nanoseconds", "Age of the oldest record that is acknowledged (write.caching) and not flushed, as an upper bound. It is 0 without one.")
+	for i, s := range b.dirs.Shards() {
+		promtext.Sample(w, int64(s.CachedFor()), `millrace_shard_cached_age_nanoseconds{shard="`, strconv.Itoa(i), `"}`)
+	}
 }
 
 func (b *Broker) writeNetMetrics(w io.Writer) {

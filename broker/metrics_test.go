@@ -1,12 +1,18 @@
 package broker_test
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"regexp"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"millrace/broker"
+	"millrace/engine"
+	"millrace/engine/disk"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/testcluster"
 	"millrace/netpoll"
@@ -115,4 +121,47 @@ func TestScrapeAllocatesNothingForEachPartition(t *testing.T) {
 	if after := scrape(); after > before+partitions/2 {
 		t.Errorf("%v allocations with %d partitions, %v without", after, partitions, before)
 	}
+}
+
+func TestTheAgeOfCachedRecordsIsShownUntilTheyAreFlushed(t *testing.T) {
+	t.Parallel()
+	var silent atomic.Bool
+	defer silent.Store(false)
+	b, _ := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
+		o.Hooks.Engine = func(e *engine.Options) {
+			e.NewQueue = func(mode disk.Mode, depth int) (disk.Queue, string, error) {
+				q, warning, err := disk.NewQueue(mode, depth)
+				return testcluster.SilentQueue{Queue: q, Silent: &silent}, warning, err
+			}
+		}
+	})
+	aboveZero := regexp.MustCompile(`millrace_shard_cached_age_nanoseconds\{shard="\d+"\} [1-9]`)
+	shown := func() bool {
+		var page strings.Builder
+		b.WriteMetrics(&page)
+		return aboveZero.MatchString(page.String())
+	}
+	c := testcluster.Client(t, b)
+	testcluster.CreateTopic(t, c, "clicks", 1, "write.caching", "true")
+	eventually.True(t, "a record that is acknowledged from memory", func() bool {
+		testcluster.ProduceN(t, c, "clicks", 0, 1)
+		silent.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		done := make(chan error, 1)
+		c.Produce(t.Context(), &kgo.Record{Topic: "clicks"}, func(_ *kgo.Record, err error) { done <- err })
+		select {
+		case err := <-done:
+			return err == nil
+		case <-ctx.Done(): // the directory does not name the log as a caching one yet
+			silent.Store(false)
+			return false
+		}
+	})
+	if !shown() {
+		t.Error("no shard shows an age while its disk is silent")
+	}
+	silent.Store(false)
+	testcluster.ProduceN(t, c, "clicks", 0, 1) // it wakes the shard
+	eventually.True(t, "an age of 0", func() bool { return !shown() })
 }

@@ -199,7 +199,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "a flush on {{ $labels.instance }} takes {{ $value | humanizeDuration }} in the median: every acknowledgement waits for one"
+          summary: "a flush on {{ $labels.instance }} takes {{ $value | humanizeDuration }} in the median: without write caching, every acknowledgement waits for one"
           action: "millrace doctor measures the device; look for another writer on it."
       - alert: MillraceDiskStalls
         expr: quantile_over_time(0.7, millrace_log_dir_flush_age_seconds[5m]) > 0.25
