@@ -2,6 +2,7 @@ package producers
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -58,6 +59,7 @@ type subject struct {
 	streams          int     // see Batches.Streams
 	clientPartitions int     // of all topics that the client writes to
 	nodes            []Node
+	caching          bool // the topic has write caching
 }
 
 // rules are sorted by what their change gains: errors first, then the rate. A rule returns the zero Advice if it does not apply.
@@ -69,6 +71,9 @@ var rules = []func(*subject) Advice{
 func advise(s *subject) Advice {
 	s.dialect = dialects[s.Library]
 	a := faster(s)
+	if s.waitsForFlushes() && slices.Contains([]string{"async", "in-flight", "none"}, a.Kind) {
+		a.Reason += " Much of its wait is for the flush. The topic setting write.caching=true ends that, but " + CachingPrice + "."
+	}
 	switch risk := s.risk(); {
 	case risk == "":
 	case a.Kind == "none":

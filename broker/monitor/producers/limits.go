@@ -24,8 +24,30 @@ func slowDisk(s *subject) Advice {
 	if n.FlushMillis < slowFlushMillis || n.BytesPerFlush > slowBytesPerMilli*n.FlushMillis || s.RequestMillis < n.FlushMillis/4 {
 		return Advice{}
 	}
+	if s.caching && !s.Transactional && !n.OutlastsCaching() {
+		return Advice{}
+	}
 	return Advice{Kind: "disk", Reason: fmt.Sprintf("The disk of node %d is slow: a flush takes %.0f ms, and a request of this producer %.0f ms. "+
 		"The producer is not the cause; see millrace cluster status.", n.ID, n.LatencyMillis(), s.RequestMillis)}
+}
+
+// CachingPrice completes a sentence that recommends write caching.
+const CachingPrice = "can lose the last records if all replicas crash at once"
+
+// cachingFlushMillis is the time of a flush from which a record, which may wait for two, is unflushed for longer than write caching allows.
+const cachingFlushMillis = 500
+
+// OutlastsCaching reports whether the disk is so slow that topics with write caching wait for it too.
+func (n Node) OutlastsCaching() bool { return n.LatencyMillis() >= cachingFlushMillis }
+
+// waitsForFlushes reports whether the producer mostly waits, and write caching would shorten that by much. It does nothing for
+// transactions, or on a disk whose bandwidth is the limit.
+func (s *subject) waitsForFlushes() bool {
+	nodes := Awaited(s.nodes)
+	if s.caching || s.Transactional || s.Acks == "0" || s.Waiting < mostly || slices.ContainsFunc(nodes, Node.HasLargeFlushes) {
+		return false
+	}
+	return slices.ContainsFunc(nodes, func(n Node) bool { return n.LatencyMillis() > s.RequestMillis/3 })
 }
 
 // clusterLimit returns a sentence if the cluster has no room for more load, or "".

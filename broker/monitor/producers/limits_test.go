@@ -40,3 +40,28 @@ func TestOnlyLeadersAndTheirInSyncFollowersAreAwaited(t *testing.T) {
 		t.Errorf("awaited without producers: %+v", got)
 	}
 }
+
+func TestAdviceNamesWriteCachingOnlyWhereItHelps(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*subject)
+		kind   string
+		named  bool
+	}{
+		{"small flushes", func(*subject) {}, "none", true},
+		{"a caller that waits for each record", func(s *subject) { s.sends(1500, 1) }, "async", true},
+		{"a caching topic", func(s *subject) { s.caching = true }, "none", false},
+		{"transactions", func(s *subject) { s.Transactional = true }, "none", false},
+		{"fast flushes", func(s *subject) { s.nodes[0].FlushMillis = 0.1 }, "none", false},
+		{"large flushes", func(s *subject) { s.nodes[0].BytesPerFlush = 1 << 20 }, "none", false},
+		{"a caching topic on a slow disk", func(s *subject) { s.caching, s.RequestMillis, s.nodes[0].FlushMillis = true, 20, 60 }, "none", false},
+		{"a caching topic on a disk that hangs", func(s *subject) { s.caching, s.RequestMillis, s.nodes[0].FlushMillis = true, 400, 900 }, "disk", false},
+	} {
+		s := wellTuned(Java)
+		s.nodes[0].FlushMillis = 4
+		c.change(s)
+		if a := advise(s); a.Kind != c.kind || strings.Contains(a.Reason, "write.caching") != c.named {
+			t.Errorf("%s: %+v", c.name, a)
+		}
+	}
+}

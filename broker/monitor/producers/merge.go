@@ -41,6 +41,7 @@ func Merge(observations []Observation) *Report {
 		p := usages[i].producer(r.Seconds)
 		p.Advice = advise(&subject{
 			Producer: &p, requests: float64(usages[i].Count), streams: usages[i].Streams, clientPartitions: partitions[p.Client], nodes: r.Nodes,
+			caching: usages[i].Caching,
 		})
 		r.Producers = append(r.Producers, p)
 	}

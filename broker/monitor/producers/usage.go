@@ -49,6 +49,7 @@ type Batches struct {
 	Bytes                      [batch.Zstd + 1]int64 // by codec
 	LastError, Acks            int16
 	Idempotent, Transactional  bool
+	Caching                    bool // the topic has write caching
 	TopicPartitions            int
 	Written                    partitionSet
 	// Streams counts the pairs of a connection and a partition. A client fills one batch at a time for each.
@@ -105,6 +106,7 @@ func (b *Batches) add(o *Batches) {
 		b.Bytes[codec] += n
 	}
 	b.LastError = cmp.Or(o.LastError, b.LastError)
+	b.Caching = b.Caching || o.Caching
 	b.TopicPartitions = max(b.TopicPartitions, o.TopicPartitions)
 	for i, word := range o.Written {
 		b.Written[i] |= word

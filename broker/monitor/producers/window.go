@@ -151,6 +151,7 @@ func (w *window) enterBatch(c *connection, b *sentBatch, acks int16) {
 		return
 	}
 	if p := b.parts.Partition(b.partition); p != nil {
+		sum.Caching = p.Log().Config().Caching
 		select {
 		case w.written <- sampledPartition{p, acks == -1}:
 		default:

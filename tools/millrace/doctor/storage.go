@@ -191,7 +191,7 @@ func flushCheck(ctx context.Context, o Options) []Finding {
 	case written.median < suspiciousFlush:
 		return []Finding{note("flush", text, "that is faster than a storage medium: either the device protects its cache from power loss, or something (a hypervisor, a controller) ignores flushes. Make sure which")}
 	case written.median > slowFlush:
-		return []Finding{weak("flush", text, "a device with power-loss protection flushes in microseconds; flush.messages per topic trades safety for latency")}
+		return []Finding{weak("flush", text, "a device with power-loss protection flushes in microseconds; a topic with write.caching=true does not wait for the flush, but can lose its last records if all its replicas crash at once")}
 	}
 	return []Finding{good("flush", "%s", text)}
 }

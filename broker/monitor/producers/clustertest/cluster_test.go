@@ -89,3 +89,22 @@ func TestShutdownEndsAWatch(t *testing.T) {
 		t.Errorf("a window of an hour: %v", err)
 	}
 }
+
+func TestABrokerObservesWhetherAProducersTopicCaches(t *testing.T) {
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	c := testcluster.Client(t, b, kgo.ProducerLinger(0))
+	for _, on := range []string{"true", "false"} {
+		testcluster.CreateTopic(t, c, on, 1, "write.caching", on)
+		keepProducing(t, c, on, 1)
+	}
+	var seen []producers.Usage
+	eventually.True(t, "batches for both topics", func() bool {
+		seen = b.Producers.Watch(t.Context(), producers.WindowMin).Usages
+		return len(seen) == 2
+	})
+	for _, u := range seen {
+		if u.Caching != (u.Topic == "true") {
+			t.Errorf("%+v", u)
+		}
+	}
+}
