@@ -73,6 +73,18 @@ func TestAClusterThatIsTakenApartKeepsItsPromises(t *testing.T) {
 	}
 }
 
+func TestCachedRecordsSurviveUnlessAllCopiesCrashAtOnce(t *testing.T) {
+	for _, name := range []string{"kill a majority", "kill all with gaps", "kill all"} {
+		t.Run(name, func(t *testing.T) {
+			o := testOptions(t)
+			o.faults, o.rounds, o.duration, o.rate = []string{name}, 1, time.Minute, 500
+			if err := run(t.Context(), o); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
 func TestAClusterGoesOnAfterABlackoutWithoutOneMachine(t *testing.T) {
 	o := testOptions(t)
 	o.faults, o.rounds, o.duration = []string{"blackout"}, 1, time.Minute

@@ -58,6 +58,10 @@
 // transactions: all elements of a transaction must be in the lists, or none, according to the answer that the client got.
 // Faults that this machine does not support are skipped with a warning.
 //
+// The topic "caching" and the lists have write.caching, which is turned off before every fourth fault and before a blackout. Only the
+// former may lose records, and only those of the last second before all its in-sync copies crash at the same instant. It loses none in
+// "kill a majority" of three nodes, or in "kill all with gaps", which are 50 ms long.
+//
 // A standalone broker is held to stricter rules. Records with acks=1 must survive too, and no record may fail. After each
 // fault a new client reads the records back, and committed offsets and created and deleted topics are checked. A kill -9
 // detects acknowledgements of records that were only in the process's memory; only a power cut detects a missing flush.

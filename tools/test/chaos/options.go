@@ -2,7 +2,6 @@ package main
 
 import (
 	"log/slog"
-	"slices"
 	"time"
 
 	"millrace/tools/test/chaos/history"
@@ -54,27 +53,23 @@ func (o *options) negative() bool { return o.anyRule || len(o.expect) > 0 }
 
 // topic is a topic of the load.
 type topic struct {
-	name     string
-	configs  map[string]string
-	volatile bool // acknowledged before the flush, so that a power cut may lose records
+	name    string
+	configs map[string]string
 }
 
 var topics = []topic{
-	{"plain", map[string]string{"min.insync.replicas": "2"}, false},
-	{"rolling", map[string]string{"min.insync.replicas": "2", "segment.bytes": "1048576"}, false}, // many segments
-	{"single", map[string]string{"min.insync.replicas": "1"}, false},                              // acknowledged with one replica in sync
-	{"unflushed", map[string]string{"min.insync.replicas": "2", "flush.messages": "100000"}, true},
+	{"plain", map[string]string{"min.insync.replicas": "2"}},
+	{"rolling", map[string]string{"min.insync.replicas": "2", "segment.bytes": "1048576"}}, // many segments
+	{"single", map[string]string{"min.insync.replicas": "1"}},                              // acknowledged with one replica in sync
+	{cachingTopic, map[string]string{"min.insync.replicas": "2"}},
 }
 
-// topics returns the topics that must not lose records with the faults of this run.
+// topics returns the topics of this run.
 func (o *options) topics() []topic {
 	if o.idempotence {
 		return []topic{topics[0], unreplicated}
 	}
-	if !o.disks {
-		return topics
-	}
-	return slices.DeleteFunc(slices.Clone(topics), func(t topic) bool { return t.volatile })
+	return topics
 }
 
 func (o *options) topicNames() []string {

@@ -79,6 +79,7 @@ type test struct {
 	damage    fault.Damage
 	walDamage fault.WAL
 	isStuck   bool
+	caching   bool // see setCaching
 
 	stoodStill atomic.Bool
 	late       atomic.Int64 // see lateness
@@ -135,6 +136,12 @@ func (t *test) attempt(ctx context.Context) (finished bool, err error) {
 	t.target.Standalone = t.o.nodes == 1 && !t.o.lie // new topics on a lying disk could damage the filesystem, not only records
 	t.prober, t.auditor = &load.Prober{Target: t.target}, &load.Auditor{Target: t.target}
 	if err := t.addLists(ctx); err != nil {
+		return false, err
+	}
+	if t.o.caches() {
+		t.recorder.Add(history.Event{Kind: history.Caching, Text: cachingTopic})
+	}
+	if err := t.setCaching(ctx, true); err != nil {
 		return false, err
 	}
 	if t.o.balance {
@@ -373,13 +380,18 @@ func (t *test) breakThings(ctx context.Context) error {
 		if t.checkPauses(); t.isStuck {
 			return nil
 		}
-		t.recorder.Add(history.Event{Kind: history.Begin, Op: number, Text: step.String()})
+		begin, err := t.prepare(ctx, step, number)
+		if err != nil {
+			t.stuck("before fault %d: %v", number, err)
+			return nil
+		}
+		t.recorder.Add(begin...)
 		t.o.log.Info("fault begins", "n", number, "what", step.String(), "peak_rss_mib", t.cluster.PeakMemory()>>20)
 		for _, part := range step.Parts {
 			ran[part.Fault.Name]++
 		}
 		started := time.Now()
-		err := step.Do(ctx, t.cluster, progress{t})
+		err = step.Do(ctx, t.cluster, progress{t})
 		t.recorder.Add(history.Event{Kind: history.End, Op: number, Text: step.String()})
 		if err != nil {
 			t.stuck("fault %d: %v", number, err)
@@ -387,6 +399,10 @@ func (t *test) breakThings(ctx context.Context) error {
 		}
 		counts := t.recorder.Counts()
 		t.o.log.Info("fault is over", "n", number, "took", time.Since(started).Round(time.Millisecond), "acknowledged", counts.Acked, "shown", counts.Shown)
+		if err := t.setCaching(ctx, true); err != nil {
+			t.stuck("after fault %d: %v", number, err)
+			return nil
+		}
 		if t.target.Standalone {
 			t.audit(ctx)
 		}

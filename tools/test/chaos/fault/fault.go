@@ -61,6 +61,7 @@ var processes = []Fault{
 	{"rolling restart", true, 0, 500 * time.Millisecond, rolling},
 	{"kill in turn", true, 0, 300 * time.Millisecond, killInTurn},
 	{"kill all", true, 0, 2 * time.Second, killAll},
+	{"kill all with gaps", true, 0, 2 * time.Second, killWithGaps},
 	{"kill a majority", true, 0, 5 * time.Second, killMajority},
 	{"pause a majority", true, time.Second, 6 * time.Second, pauseMajority},
 }
@@ -233,6 +234,20 @@ func killInTurn(s *strike) error {
 func killAll(s *strike) error {
 	if err := s.cluster.Kill(); err != nil {
 		return err
+	}
+	s.wait()
+	return s.reviveAll()
+}
+
+// killGap is the time between two kills, in which the remaining nodes flush what they have acknowledged from memory.
+const killGap = 50 * time.Millisecond
+
+func killWithGaps(s *strike) error {
+	for _, i := range s.random.Perm(len(s.cluster.Nodes)) {
+		if err := s.cluster.Nodes[i].Kill(); err != nil {
+			return err
+		}
+		time.Sleep(killGap)
 	}
 	s.wait()
 	return s.reviveAll()

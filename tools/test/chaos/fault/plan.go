@@ -63,6 +63,24 @@ func (s Step) String() string {
 	return strings.Join(parts, " + ")
 }
 
+// Crashes returns how many nodes of a cluster lose their memory at the same instant, or so soon after each other that only a further
+// node is sure to flush its records.
+func (s Step) Crashes(nodes int) (n int) {
+	for _, p := range s.Parts {
+		switch p.Fault.Name {
+		case "kill", "kill twice", "power", "failing flushes", "full disk":
+			n++
+		case "kill all with gaps", "rack loss":
+			n += 2
+		case "kill a majority":
+			n += nodes/2 + 1
+		case "kill all", "power of all", "blackout", "kill all and damage a WAL":
+			n += nodes
+		}
+	}
+	return n
+}
+
 // The time between two steps. In half of all cases it is short, so that the cluster has not recovered.
 const (
 	pauseShort = 300 * time.Millisecond

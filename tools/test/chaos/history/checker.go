@@ -20,6 +20,7 @@ type Checker struct {
 	finished   bool
 	lists      *lists
 	topics     topics
+	caching    caching
 }
 
 // Counts has the numbers of events by kind.
@@ -27,6 +28,7 @@ type Counts struct {
 	Sent, Acked, Unknown int64
 	AckedOne             int64 // with acks=1; included in Acked
 	LostOne              int64 // of AckedOne, those that are not at their acknowledged offset
+	LostCached           int64 // acknowledged records of caching topics that a crash of all copies has taken
 	Shown                int64 // records read by consumers during the run
 	Final                int64 // records read by the last reader
 	Lists, Leaders       int64
@@ -54,6 +56,7 @@ func NewChecker() *Checker {
 	c := &Checker{partitions: map[Where]*partition{}, sent: map[int32]*producer{}, faults: map[int64]*fault{}, count: map[Rule]int{}}
 	c.lists = newLists(c)
 	c.topics = topics{created: map[string]bool{}, deleted: map[string]bool{}}
+	c.caching.topics = map[string]bool{}
 	return c
 }
 
@@ -63,7 +66,7 @@ func (c *Checker) Violations() []Violation { return c.violations }
 // Count returns the number of violations of a rule.
 func (c *Checker) Count(r Rule) int { return c.count[r] }
 
-// Counts returns the counts so far. LostOne and Twice are complete after Finish.
+// Counts returns the counts so far. LostOne, LostCached and Twice are complete after Finish.
 func (c *Checker) Counts() Counts { return c.counts }
 
 func (c *Checker) broke(r Rule, w Where, offset int64, format string, args ...any) {
@@ -87,6 +90,12 @@ func (c *Checker) Add(e *Event) {
 	if c.finished {
 		panic("BUG: an event after the end")
 	}
+	if !c.hold(e) {
+		c.check(e)
+	}
+}
+
+func (c *Checker) check(e *Event) {
 	switch e.Kind {
 	case Send:
 		c.send(e)
@@ -142,9 +151,7 @@ func (c *Checker) Add(e *Event) {
 	case Append, Committed, Aborted, Undecided, Element, FinalElement, FinalList:
 		c.lists.add(e)
 	case Audit:
-		for _, p := range c.partitions {
-			p.knows(e.Client, int64(len(p.places)))
-		}
+		c.audit(e.Client, false)
 	case Created, Deleting, Deleted, Topics:
 		c.topic(e)
 	case Note:
@@ -299,6 +306,7 @@ func (c *Checker) final(e *Event) {
 
 // Finish runs the checks that need the complete history. No event may be added after it.
 func (c *Checker) Finish() []Violation {
+	c.releaseAll()
 	c.finished = true
 	found := 0
 	for _, w := range slices.SortedFunc(maps.Keys(c.partitions), Where.Compare) {

@@ -43,6 +43,9 @@
 //	replicas         two replicas differ, or a data directory is damaged
 //	harness          the run could not continue: no progress, or a node that does not start again
 //
+// A topic with write.caching has the same rules, with one exception. A fault that crashes all copies at once may take a tail of the
+// records that were acknowledged or read in the second before it. Consumers that have read such a record may then go on anywhere, once.
+//
 // Lost records with acks=1 are counted; near a fault they are not a violation. Transactions write to topics of their own,
 // the lists, in which markers take up offsets. In all other topics an offset without a record is a violation. Some of the
 // other rules apply to lists, too: a consumer that reads a later element and not an earlier one violates poll-skip.

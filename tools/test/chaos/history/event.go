@@ -38,6 +38,9 @@ const (
 
 	Renumbered Kind = 'N' // a stored record shows that its producer has raised its epoch [Where, ID, Offset, Epoch: the producer's]
 
+	Caching Kind = 'W' // a topic has write.caching, at least at times [Text: the topic]
+	Crash   Kind = 'K' // a fault crashes all in-sync copies of partitions at the same instant [Op: its number]
+
 	Moved Kind = 'M' // leaders have changed because of a stall that all nodes shared [Text]
 	Storm Kind = 'S' // a burst has caused more than a delay [Text]
 

@@ -1,0 +1,152 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"millrace/broker/config"
+	"millrace/internal/testkit/eventually"
+	"millrace/internal/testkit/must"
+	"millrace/internal/testkit/testcluster"
+	"millrace/raft"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// cachingAdmin changes and describes write caching. Its errors include the broker's message.
+type cachingAdmin struct {
+	t *testing.T
+	b *testcluster.Broker
+	c *kgo.Client
+}
+
+func withMessage(code int16, message *string) error {
+	if code == 0 || message == nil {
+		return kerr.ErrorForCode(code)
+	}
+	return errors.Join(kerr.ErrorForCode(code), errors.New(*message))
+}
+
+func (a cachingAdmin) create(topic, value string) error {
+	r := testcluster.Ask(a.t, a.c, testcluster.CreateRequest(testcluster.NewTopic(topic, 1, -1, config.WriteCaching, value))).Topics[0]
+	return withMessage(r.ErrorCode, r.ErrorMessage)
+}
+
+// alter sets the value of a topic, or the cluster's default if topic is empty.
+func (a cachingAdmin) alter(topic, value string) error {
+	req := testcluster.BrokerConfigRequest(topic, config.DefaultWriteCaching, value)
+	if topic != "" {
+		req.Resources[0].ResourceType, req.Resources[0].Configs[0].Name = kmsg.ConfigResourceTypeTopic, config.WriteCaching
+	}
+	r := testcluster.Ask(a.t, a.c, req).Resources[0]
+	return withMessage(r.ErrorCode, r.ErrorMessage)
+}
+
+// want checks what DescribeConfigs says about a topic, and waits until its log agrees.
+func (a cachingAdmin) want(topic, value string, source kmsg.ConfigSource) {
+	a.t.Helper()
+	described, err := kadm.NewClient(a.c).DescribeTopicConfigs(testcluster.Context(a.t), topic)
+	must.OK(a.t, err)
+	var got kadm.Config
+	for _, c := range described[0].Configs {
+		if c.Key == config.WriteCaching {
+			got = c
+		}
+	}
+	if got.MaybeValue() != value || got.Source != source {
+		a.t.Errorf("%s has %q from %v, want %q from %v", topic, got.MaybeValue(), got.Source, value, source)
+	}
+	eventually.True(a.t, "the log of "+topic+" to have write.caching="+value, func() bool {
+		p := a.b.Partitions.Get(topic, 0)
+		return p != nil && p.Log().Config().Caching == (value == "true")
+	})
+}
+
+func (a cachingAdmin) wantRefusal(err error, words ...string) {
+	a.t.Helper()
+	for _, word := range words {
+		if !errors.Is(err, kerr.InvalidConfig) || !strings.Contains(err.Error(), word) {
+			a.t.Errorf("got %v, want INVALID_CONFIG with %q", err, word)
+		}
+	}
+}
+
+func TestWriteCachingIsSetAndDescribed(t *testing.T) {
+	t.Parallel()
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	a := cachingAdmin{t, b, testcluster.Client(t, b)}
+	testcluster.CreateTopic(t, a.c, "plain", 1)
+	must.OK(t, a.create("own", "true"))
+	a.want("plain", "false", kmsg.ConfigSourceDefaultConfig)
+	a.want("own", "true", kmsg.ConfigSourceDynamicTopicConfig)
+
+	must.OK(t, a.alter("own", "false"))
+	must.OK(t, a.alter("", "true"))
+	a.want("plain", "true", kmsg.ConfigSourceDynamicDefaultBrokerConfig)
+	a.want("own", "false", kmsg.ConfigSourceDynamicTopicConfig)
+
+	a.wantRefusal(a.create("wrong", "sometimes"), config.WriteCaching, "sometimes")
+	a.wantRefusal(a.alter("own", "sometimes"), config.WriteCaching, "sometimes")
+	if err := a.alter("", "sometimes"); !errors.Is(err, kerr.InvalidRequest) || !strings.Contains(err.Error(), "either true or false") {
+		t.Errorf("got %v, want INVALID_REQUEST, as for every wrong value of a broker's setting", err)
+	}
+}
+
+func TestInternalTopicsHaveNoWriteCaching(t *testing.T) {
+	t.Parallel()
+	const offsets = "__consumer_offsets"
+	b, _ := testcluster.StartBroker(t, t.TempDir())
+	a := cachingAdmin{t, b, testcluster.Client(t, b)}
+	must.OK(t, a.alter("", "true"))
+	testcluster.CreateTopic(t, a.c, "plain", 1)
+	testcluster.CommitOffset(t, a.c, "group", "plain", 0, 0)
+	a.wantRefusal(a.alter(offsets, "true"), offsets, "always waits for the flush")
+	if b.Partitions.Get(offsets, 0).Log().Config().Caching {
+		t.Errorf("%s has inherited %s", offsets, config.DefaultWriteCaching)
+	}
+}
+
+func TestWriteCachingBeginsWithItsMetadataLevel(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	testcluster.Unpack(t, "../testdata/format-1.tgz", dir)
+	var silent atomic.Bool
+	b, _ := testcluster.StartBroker(t, dir, silentDevice(&silent))
+	defer silent.Store(false)
+	a := cachingAdmin{t, b, testcluster.Client(t, b)}
+	must.OK(t, b.View.Propose(testcluster.Context(t), raft.FinalizeLevel{Level: raft.CachingLevel - 1}))
+	must.OK(t, a.create("earlier", "false"))
+	for _, err := range []error{a.create("later", "true"), a.alter("earlier", "true"), a.alter("", "true")} {
+		a.wantRefusal(err, "metadata level 15", "millrace cluster finalize")
+	}
+
+	must.OK(t, b.View.Propose(testcluster.Context(t), raft.FinalizeLevel{Level: raft.CachingLevel}))
+	must.OK(t, errors.Join(a.create("later", "true"), a.alter("earlier", "true"), a.alter("", "true")))
+	for _, topic := range []string{"earlier", "later"} {
+		a.want(topic, "true", kmsg.ConfigSourceDynamicTopicConfig)
+		log := b.Partitions.Get(topic, 0).Log()
+		// The first records may still wait for the flush, until the data directory names the log.
+		eventually.True(t, "an acknowledgement before the flush in "+topic, func() bool {
+			silent.Store(true)
+			defer silent.Store(false)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			acked := make(chan error, 1)
+			a.c.Produce(t.Context(), &kgo.Record{Topic: topic}, func(_ *kgo.Record, err error) { acked <- err })
+			select {
+			case err := <-acked:
+				must.OK(t, err)
+				return log.DurableEnd() < log.AckEnd()
+			case <-ctx.Done():
+				return false
+			}
+		})
+	}
+}
