@@ -12,7 +12,10 @@ require (
 	millrace v0.0.0
 )
 
-require github.com/go-jose/go-jose/v4 v4.1.9 // indirect
+require (
+	github.com/go-jose/go-jose/v4 v4.1.9 // indirect
+	github.com/hanwen/go-fuse/v2 v2.12.1 // indirect
+)
 
 replace millrace => ../../..
 

@@ -28,7 +28,7 @@ group.initial.rebalance.delay.ms=0
 `
 
 // A cluster of the previous release has three disks on each node, a tiered topic and a mirror. While clients write and read, it is
-// upgraded node by node, crashes, goes back, is upgraded again and is finalized.
+// upgraded node by node, crashes, goes back, is upgraded again and is finalized. Then a topic gets write caching.
 func TestUpgradeFromThePreviousRelease(t *testing.T) {
 	previous, current := previousRelease(t), binary(t)
 	u := startUpgradeRun(t, previous)
@@ -43,6 +43,9 @@ func TestUpgradeFromThePreviousRelease(t *testing.T) {
 		u.roll(previous) // without a new level, the way back stays open
 	}
 	u.crashInto(current)
+	u.through("write caching", func() {
+		millrace(t, "config", "set", "topic:written", "write.caching=true", "--bootstrap-servers", u.addr)
+	})
 	u.verify()
 }
 
