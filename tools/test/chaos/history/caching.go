@@ -71,7 +71,7 @@ type remains struct {
 	sent  map[testrecords.ID]time.Duration
 	// since has, by offset, the first time at which a client knew of a surviving record at that offset or a higher one.
 	since []time.Duration
-	// misled has the consumers and the groups that have read a lost record.
+	// misled and groups have the consumers and the groups that have read a lost record. A consumer's value is false once it has gone on.
 	misled map[consumer]bool
 	groups map[string]bool
 }
@@ -146,16 +146,20 @@ func (c *Checker) releaseAll() {
 	for i := range c.caching.held {
 		e := &c.caching.held[i]
 		r, p, client := all[e.Where], c.partition(e.Where), consumer(e.Client)
+		_, misled := r.misled[client]
 		switch {
 		case claims(e) && !r.has(e) && c.mayBeLost(e, r):
 			if e.Kind == Ack {
 				c.counts.LostCached++
-			} else if r.misled[client] = true; p.seen[client].group != "" {
-				r.groups[p.seen[client].group] = true
+				continue
+			}
+			r.misled[client] = true
+			if group := p.seen[client].group; group != "" {
+				r.groups[group] = true
 			}
 			continue
-		case e.Kind == Lost && (r.misled[client] || r.groups[p.seen[client].group]):
-			continue
+		case e.Kind == Lost && (misled || r.groups[p.seen[client].group]):
+			continue // the report may come after the next records
 		case e.Kind == List && c.anyCrash(func(begin, end time.Duration) bool { return e.At >= begin-cachedMax && e.At <= end }):
 			known := p.known[e.Client] // the end may be lost
 			c.release(e)
@@ -166,7 +170,9 @@ func (c *Checker) releaseAll() {
 			if at := p.seen[client]; r.misled[client] || r.groups[at.group] && at.free {
 				p.seen[client] = position{next: e.Offset, group: at.group}
 			}
-			delete(r.misled, client)
+			if misled {
+				r.misled[client] = false
+			}
 		}
 		c.release(e)
 	}

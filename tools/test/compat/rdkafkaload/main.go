@@ -13,8 +13,7 @@
 //
 // A producer exits after the end of its input, when all records are answered. A consumer reads from the start until it is
 // killed. A member of a group reads until SIGTERM, and then leaves the group. An object with only "error" means that the
-// client has failed, or that records that it had read were truncated. All other settings are librdkafka's defaults. The
-// library's log is on stderr.
+// client has failed. All other settings are librdkafka's defaults. The library's log is on stderr.
 package main
 
 import (
@@ -117,7 +116,8 @@ func produce(config *kafka.ConfigMap, idempotent bool, from io.Reader, to io.Wri
 }
 
 func consume(ctx context.Context, config *kafka.ConfigMap, partitions []string, to io.Writer) error {
-	(*config)["group.id"], (*config)["enable.auto.commit"], (*config)["auto.offset.reset"] = "rdkafkaload", false, "error"
+	// After a truncation the consumer goes on, because a caching topic may lose records. Its offsets then show the step back.
+	(*config)["group.id"], (*config)["enable.auto.commit"], (*config)["auto.offset.reset"] = "rdkafkaload", false, "earliest"
 	c, err := kafka.NewConsumer(config)
 	if err != nil {
 		return err
