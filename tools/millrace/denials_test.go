@@ -36,6 +36,8 @@ var leastPermissions = []struct{ command, needs, prints string }{
 	{"topic list", "", ""},
 	{"topic describe a --json", "topic:describe", `"bytes": null`},
 	{"topic describe a --json", "topic:describe cluster:describe", `"bytes": 0`},
+	{"topic describe a --json", "topic:describe", `"promise": null`},
+	{"topic describe a --json", "topic:describe topic:describe_configs", `"promise": "flushed"`},
 	{"topic add-partitions b -p 2", "topic:alter", ""},
 	{"topic reassign a", "topic:describe cluster:describe", ""},
 	{"topic elect-leader a", "topic:describe cluster:alter", ""},

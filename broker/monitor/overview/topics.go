@@ -43,6 +43,8 @@ type Topic struct {
 	ID       raft.UUID
 	List     []Partition
 	Settings []config.Entry
+	// Caching says that records are acknowledged before they are flushed.
+	Caching bool
 
 	offsets []Offsets
 }
@@ -90,7 +92,8 @@ func (c *Collector) Topic(ctx context.Context, name string) (*Topic, error) {
 		collected := Collected{c.o.Now(), missing(failed, leadersFigures)}
 		partitions := appendPartitions(nil, img, t, offsets[t.ID], before.offsets, collected.At.Sub(before.At))
 		settings := c.o.Config.DescribeTopic(img.TopicConfig(name), nil)
-		return &Topic{collected, summarize(t, partitions), t.ID, partitions, settings, offsets[t.ID]}, len(partitions), nil
+		caching := c.o.Config.Topic(img.TopicConfig(name)).WriteCaching && !t.Internal && img.Level >= raft.CachingLevel
+		return &Topic{collected, summarize(t, partitions), t.ID, partitions, settings, caching, offsets[t.ID]}, len(partitions), nil
 	})
 }
 

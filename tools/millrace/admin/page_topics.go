@@ -121,9 +121,10 @@ func pageTopic(ctx context.Context, n Node, query url.Values) (any, error) {
 		freshness
 		Topic      topicRow           `json:"topic"`
 		ID         string             `json:"id"`
+		Caching    bool               `json:"write_caching"`
 		Partitions rows[partitionRow] `json:"partitions"`
 		Settings   []settingRow       `json:"settings"`
-	}{freshnessOf(t.Collected), topicRow(t.TopicSummary), t.ID.String(), page, settingRows(t.Settings)}, err
+	}{freshnessOf(t.Collected), topicRow(t.TopicSummary), t.ID.String(), t.Caching, page, settingRows(t.Settings)}, err
 }
 
 var settingSources = map[config.Source]string{

@@ -14,7 +14,7 @@
 // Rules for the figures:
 //   - Throughput is the number of records acknowledged inside the measured window, divided by its length.
 //   - Every latency sample is kept (HdrHistogram, three digits).
-//   - Failures are counted and shown, and the report has the durability class of the topic.
+//   - Failures are counted and shown, and the report says whether the records were flushed, cached or not acknowledged.
 //   - Verify reads every acknowledged record back at its offset, and fails the run if one is missing, changed or
 //     there twice.
 //

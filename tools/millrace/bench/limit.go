@@ -9,6 +9,7 @@ import (
 	"millrace/broker/cluster/pace"
 	"millrace/broker/monitor/producers"
 	"millrace/internal/printable"
+	"millrace/tools/millrace/internal/promise"
 )
 
 // Cause is what has limited a run.
@@ -184,12 +185,18 @@ func (v verdict) slowestDisk() producers.Node {
 func (v verdict) replication(n producers.Node, spent string) *Limit {
 	what, check := "replication, in which no node stands out", "check the network between the nodes, and their disks"
 	switch f, found := producers.SlowReplication(v.Nodes); {
+	case found && f.Part == pace.Disk && v.r.Promise == promise.Cached && !v.slowestDisk().OutlastsCaching():
+		what, check = fmt.Sprintf("the follower on node %d", f.Node), "check the network and the CPU load there, which delay a record by "+millis(f.Millis)
 	case found && f.Part == pace.Disk:
 		what, check = fmt.Sprintf("the disk of the follower on node %d", f.Node), "check that disk, whose flushes take "+millis(f.Millis)
 	case found:
 		what, check = f.String(), "check the network and the CPU load there, which delay a record by "+millis(f.Millis)
 	}
-	return limit(CauseFollower, what, check+"; "+v.moreLoad(), "%s; on node %d, %s of that came after its own flush", spent, n.ID, percent(n.FollowerShare))
+	own := "its own flush"
+	if v.r.Promise == promise.Cached {
+		own = "it had the records in memory"
+	}
+	return limit(CauseFollower, what, check+"; "+v.moreLoad(), "%s; on node %d, %s of that came after %s", spent, n.ID, percent(n.FollowerShare), own)
 }
 
 func (v verdict) longestWait() *Limit {
@@ -216,10 +223,17 @@ func (v verdict) longestWait() *Limit {
 		return v.replication(n, spent)
 	}
 	n := v.slowestDisk()
+	if v.r.Promise == promise.Cached && !n.OutlastsCaching() && !n.WritesAtFullSpeed() {
+		return limit(CauseClient, "the client, which sends too little at a time", v.moreLoad(), "%s, which does not wait for its disk", spent)
+	}
 	if n.HasLargeFlushes() {
 		return v.bandwidth(n, spent)
 	}
-	return limit(CauseFlush, fmt.Sprintf("the flush on node %d", n.ID), "more records in each flush: "+v.moreLoad()+"; or a disk that flushes faster",
+	try := "more records in each flush: " + v.moreLoad() + "; or a disk that flushes faster"
+	if v.r.Promise == promise.Flushed {
+		try += "; or a new --topic with --write-caching, which " + producers.CachingPrice
+	}
+	return limit(CauseFlush, fmt.Sprintf("the flush on node %d", n.ID), try,
 		"%s; the WAL was busy %s of the time, with %s flushes a second of %.0f KiB and %s each",
 		spent, percent(n.WALBusy), thousands(n.FlushesPerSecond), n.BytesPerFlush/1024, millis(n.FlushMillis))
 }

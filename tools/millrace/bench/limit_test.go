@@ -48,6 +48,14 @@ func TestLimitFollowsFromTheEvidence(t *testing.T) {
 		phrase string
 	}{
 		{"small flushes", func(*verdict) {}, CauseFlush, "node 1"},
+		{"a topic that flushes first", func(v *verdict) { v.r.Promise = "flushed" }, CauseFlush, "--write-caching, which can lose"},
+		{"a caching topic", func(v *verdict) { v.r.Promise = "cached" }, CauseClient, "does not wait for its disk"},
+		{"a caching topic on a disk that hangs", func(v *verdict) { v.r.Promise, v.Nodes[0].FlushMillis = "cached", 900 }, CauseFlush, "flushes faster\n"},
+		{"a caching topic on a disk at full speed", func(v *verdict) { v.r.Promise, v.Nodes[0].BytesPerFlush = "cached", 1<<20 }, CauseBandwidth, ""},
+		{"a caching topic's follower", func(v *verdict) {
+			threeNodes(v, waits{2: 1, 3: 30}, waits{3: 30}, nil)
+			v.r.Promise, v.Nodes[2].FlushMillis = "cached", 25
+		}, CauseFollower, "by  the follower on node 3"},
 		{"a backlog in the client behind a busy disk", func(v *verdict) { v.r.Latency.Mean = 900_000 }, CauseFlush, ""},
 		{"large flushes", func(v *verdict) { v.Nodes[0].BytesPerFlush = 1 << 20 }, CauseBandwidth, "1024 KiB"},
 		{"large flushes that take as long as small ones", func(v *verdict) { v.Nodes[0].BytesPerFlush, v.Nodes[0].SmallFlushMillis = 1<<20, 2.5 }, CauseFlush, ""},

@@ -32,6 +32,7 @@ type Options struct {
 	Topic            string
 	Partitions       int32 // number of partitions if the topic must be created; 0 means 1
 	Replicas         int16 // number of replicas if the topic must be created; 0 means the broker's default
+	WriteCaching     bool  // the topic is created with write.caching=true, and is refused if it exists without it
 
 	Warmup   time.Duration // load without measuring, before Duration
 	Duration time.Duration // the measured window

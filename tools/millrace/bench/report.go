@@ -17,7 +17,8 @@ type Report struct {
 	Mode       Mode             `json:"mode"`
 	Loop       string           `json:"loop"` // closed, open or read
 	Topic      string           `json:"topic"`
-	Durability string           `json:"durability"` // D0, D1, D2; empty if unknown
+	Promise    string           `json:"promise"`    // flushed, cached or not acknowledged; empty if unknown
+	Durability string           `json:"durability"` // the same as D2, D1 or D0
 	Settings   Settings         `json:"settings"`
 	Seconds    float64          `json:"seconds"` // length of the measured window
 	Records    int64            `json:"records"` // acknowledged or read in the window
@@ -120,11 +121,11 @@ func (r *Report) cost(before, after usage) {
 // WriteText prints the report for people.
 func (r *Report) WriteText(w io.Writer) error {
 	var b strings.Builder
-	class := "unknown"
-	if r.Durability != "" {
-		class = r.Durability + " (" + durabilityWords[r.Durability] + ")"
+	promised := "promise not known"
+	if r.Promise != "" {
+		promised = "records " + r.Promise
 	}
-	fmt.Fprintf(&b, "%s, %s loop, topic %s, %d partition(s), durability %s\n", r.Mode, r.Loop, r.Topic, r.Settings.Partitions, class)
+	fmt.Fprintf(&b, "%s, %s loop, topic %s, %d partition(s), %s\n", r.Mode, r.Loop, r.Topic, r.Settings.Partitions, promised)
 	fmt.Fprintf(&b, "  throughput  %s records/s  %.2f MB/s  (%d records in %.2f s)\n", thousands(r.PerSecond), r.MBPerSec, r.Records, r.Seconds)
 	if r.MeanBatchBytes > 0 {
 		fmt.Fprintf(&b, "  batches     %.2f MB/s as sent, %s bytes each\n", r.BatchMBPerSec, thousands(r.MeanBatchBytes))

@@ -34,8 +34,12 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	promised := t.promise
+	if o.Acks == 0 {
+		promised = notAcknowledged
+	}
 	r := &Report{
-		Mode: o.Mode, Topic: o.Topic, Durability: t.durability, Machine: thisMachine(), Started: time.Now(),
+		Mode: o.Mode, Topic: o.Topic, Promise: promised, Durability: durabilityClasses[promised], Machine: thisMachine(), Started: time.Now(),
 		Settings: Settings{
 			MessageSize: o.MessageSize, JSON: o.JSON, Keys: o.Keys, Partitions: len(t.partitions), Acks: acksName(o.Acks),
 			LingerMS: float64(o.Linger.Microseconds()) / 1e3, BatchBytes: o.BatchBytes, Inflight: o.Inflight, Idempotent: o.Idempotent,

@@ -11,20 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/tools/millrace/internal/permitted"
+	"millrace/broker/config"
+	"millrace/tools/millrace/internal/promise"
 )
 
-// Durability classes of acknowledgements.
-const (
-	durabilityNone    = "D0" // no acknowledgement, or from memory
-	durabilityHanded  = "D1" // written to the kernel or the device
-	durabilityFlushed = "D2" // flushed by the device
-)
+// notAcknowledged is the promise of a run with acks=0, whatever the topic's is.
+const notAcknowledged = "not acknowledged"
 
-// durabilityWords explain the classes in a report. Read-only.
-var durabilityWords = map[string]string{durabilityNone: "not waiting for the disk", durabilityHanded: "written, not flushed", durabilityFlushed: "flushed"}
+// durabilityClasses are the names of the promises in Report.Durability. Read-only.
+var durabilityClasses = map[string]string{notAcknowledged: "D0", promise.Cached: "D1", promise.Flushed: "D2"}
 
 // topicWait bounds how long a new topic may have no leaders.
 const topicWait = 15 * time.Second
@@ -33,7 +29,7 @@ const topicWait = 15 * time.Second
 type target struct {
 	partitions []int32
 	leaders    map[int32]kadm.BrokerDetail
-	durability string
+	promise    string  // of the topic; empty if it is not known
 	outOfSync  []int32 // the nodes that have a replica outside of the ISR, in order
 }
 
@@ -50,7 +46,14 @@ func prepareTopic(ctx context.Context, o *Options, create bool) (target, error) 
 	if create {
 		// The topic is created before it is looked up: a broker that creates topics on first use would give it one
 		// partition.
-		_, err := admin.CreateTopic(ctx, cmp.Or(o.Partitions, 1), cmp.Or(o.Replicas, -1), nil, o.Topic)
+		settings := map[string]*string{}
+		if o.WriteCaching {
+			settings[config.WriteCaching] = new("true")
+		}
+		created, err := admin.CreateTopic(ctx, cmp.Or(o.Partitions, 1), cmp.Or(o.Replicas, -1), settings, o.Topic)
+		if errors.Is(err, kerr.InvalidConfig) && created.ErrMessage != "" {
+			return target{}, fmt.Errorf("create topic %s: %s", o.Topic, created.ErrMessage)
+		}
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return target{}, fmt.Errorf("create topic %s: %w", o.Topic, err)
 		}
@@ -64,7 +67,10 @@ func prepareTopic(ctx context.Context, o *Options, create bool) (target, error) 
 			err = led(ctx, admin, o.Topic)
 		}
 		if err == nil {
-			t.durability = durabilityOf(ctx, client, o)
+			t.promise = promise.OfTopics(ctx, client, o.Topic)[o.Topic]
+			if o.WriteCaching && t.promise == promise.Flushed {
+				return target{}, fmt.Errorf("topic %s exists without write caching: name another topic or delete it", o.Topic)
+			}
 			return t, nil
 		}
 		if !create && errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -122,31 +128,6 @@ func lookUp(ctx context.Context, admin *kadm.Client, topic string) (target, erro
 		return target{}, kerr.LeaderNotAvailable
 	}
 	return t, nil
-}
-
-// durabilityOf returns the durability class of the run's acknowledgements, from acks and the topic's flush.messages.
-func durabilityOf(ctx context.Context, client *kgo.Client, o *Options) string {
-	if o.Acks == 0 {
-		return durabilityNone
-	}
-	if !permitted.OnTopic(ctx, client, kmsg.ACLOperationDescribeConfigs, o.Topic) {
-		return ""
-	}
-	configs, err := kadm.NewClient(client).DescribeTopicConfigs(ctx, o.Topic)
-	if err != nil {
-		return ""
-	}
-	for _, resource := range configs {
-		for _, c := range resource.Configs {
-			if c.Key == "flush.messages" {
-				if c.MaybeValue() == "1" {
-					return durabilityFlushed
-				}
-				return durabilityHanded
-			}
-		}
-	}
-	return ""
 }
 
 // listOffsets returns the start and end offsets of the topic's partitions.

@@ -84,15 +84,19 @@ function retention(settings) {
   return (limits.join(" or ") || "unlimited") + (setting("cleanup.policy").includes("compact") ? ", compacted" : "");
 }
 
+const promise = (caching) => caching
+  ? h("span", {title: "Records are acknowledged from memory (write.caching). The last ones can be lost if all replicas crash at once."}, "cached")
+  : h("span", {title: "Records are on disk before they are acknowledged."}, "flushed");
+
 const recordSection = (name, data) => section("records", "Records", null,
   recordList(name, data, {searchable: true, none: ["There are no records yet. ", h("code", `millrace produce ${name}`), " writes some."]}));
 
-function topicDetails({topic: t, partitions, settings}, {readers, ...data}) {
+function topicDetails({topic: t, partitions, settings, write_caching}, {readers, ...data}) {
   const changed = settings.filter((s) => s.source !== "default"), defaults = settings.filter((s) => s.source === "default");
   const {name, state, members, lag, age} = groupColumns;
   return [
     facts(["Partitions", whole(t.partitions)], ["Replication factor", whole(t.replication_factor)], [h("span", {title: offsetsHint}, "Offsets"), topicColumns.records.cell(t)],
-      ["Records/s", topicColumns.rate.cell(t)], ["Size", topicColumns.size.cell(t)], ["Retention", retention(settings)]),
+      ["Records/s", topicColumns.rate.cell(t)], ["Size", topicColumns.size.cell(t)], ["Retention", retention(settings)], ["Promise", promise(write_caching)]),
     recordSection(t.name, data),
     section("partitions", "Partitions", null, table(partitionColumns, partitions, {sorted: "partition"})),
     section("groups", "Groups that read it", readers?.groups.matched > readers?.groups.limit &&

@@ -15,6 +15,7 @@ import (
 	"millrace/tools/millrace/command/connect"
 	"millrace/tools/millrace/command/selection"
 	"millrace/tools/millrace/internal/permitted"
+	"millrace/tools/millrace/internal/promise"
 )
 
 func newTopicDescribe(o *connect.ClientOptions) *cobra.Command {
@@ -24,7 +25,8 @@ func newTopicDescribe(o *connect.ClientOptions) *cobra.Command {
 		Long: `Show the partitions of topics. ISR lists the in-sync replicas, all of which have a record before it is acknowledged with
 acks=all. ELR lists the eligible leader replicas: they have left the ISR, and still have every
 acknowledged record. OFFLINE lists the replicas on unreachable nodes. EPOCH is the leader epoch. LEADER is -1 if there is no leader.
-millrace config describe topic:NAME shows the settings.
+PROMISE is flushed if records are on disk before they are acknowledged, and cached if they are only in memory by then (write.caching).
+It needs the permission DescribeConfigs. millrace config describe topic:NAME shows the settings.
 ` + selection.PatternsHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.Client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {
@@ -49,7 +51,8 @@ millrace config describe topic:NAME shows the settings.
 					sizes, _ = admin.DescribeAllLogDirs(ctx, set)
 				}
 				elr := eligibleReplicas(ctx, client, topics)
-				t := cli.NewTable("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "OFFLINE", "START", "END", "BYTES")
+				promises := promise.OfTopics(ctx, client, topics...)
+				t := cli.NewTable("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "OFFLINE", "START", "END", "BYTES", "PROMISE")
 				err = connect.Each(topics, func(topic string) error {
 					d, ok := details[topic]
 					if !ok {
@@ -61,7 +64,8 @@ millrace config describe topic:NAME shows the settings.
 					for _, p := range d.Partitions.Sorted() {
 						isr, offline := append([]int32{}, p.ISR...), append([]int32{}, p.OfflineReplicas...) // none is [] in JSON, not null
 						t.Row(topic, p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, isr, elr.of(topic, p.Partition), offline,
-							offsetCell(starts, topic, p.Partition), offsetCell(ends, topic, p.Partition), sizeCell(sizes, p.Leader, topic, p.Partition))
+							offsetCell(starts, topic, p.Partition), offsetCell(ends, topic, p.Partition), sizeCell(sizes, p.Leader, topic, p.Partition),
+							promiseCell(promises, topic))
 					}
 					return nil
 				})
@@ -79,6 +83,13 @@ millrace config describe topic:NAME shows the settings.
 func offsetCell(l kadm.ListedOffsets, topic string, partition int32) any {
 	if o, ok := l.Lookup(topic, partition); ok && o.Err == nil {
 		return o.Offset
+	}
+	return nil
+}
+
+func promiseCell(promises map[string]string, topic string) any {
+	if p, ok := promises[topic]; ok {
+		return p
 	}
 	return nil
 }

@@ -36,10 +36,12 @@ Without --rate it is a closed loop: --concurrency tasks on one client, each wait
 the next. With --rate it is an open loop: records are sent when they are due, and latency counts from that
 moment. --verify reads every acknowledged record back at its acknowledged offset.
 
-The result ends with what limited the run, and the evidence: the client, the network, an event loop, the flush, the
-disk's bandwidth or a follower.`,
+The result begins with the promise that was measured: records were flushed before their acknowledgement, cached (only in
+memory by then), or not acknowledged. It ends with what limited the run, and the evidence: the client, the network, an
+event loop, the flush, the disk's bandwidth or a follower.`,
 		Example: `  millrace bench --duration 30 --concurrency 128 --message-size 256
   millrace bench --rate 20000 --message-size 1024 --partitions 16 --json result.json
+  millrace bench --topic cached --write-caching
   millrace bench --mode end-to-end --rate 5000
   millrace bench --raw --concurrency 4 --inflight 5 --batch 64KiB --message-size 1024 --partitions 4
   millrace bench --raw -c 8 --inflight 5 -p 48 --request-partitions 16 --idempotent --replay orders
@@ -110,6 +112,7 @@ disk's bandwidth or a follower.`,
 	fs.StringVarP(&o.Topic, "topic", "t", "bench", "topic; created if it is not there")
 	fs.Int32VarP(&o.Partitions, "partitions", "p", 0, "partitions of the topic (0: as it is, or 1 when it is created)")
 	fs.Int16VarP(&o.Replicas, "replication-factor", "r", 0, "replicas of the topic when it is created (0: the broker's default)")
+	fs.BoolVar(&o.WriteCaching, "write-caching", false, "create the topic with write.caching=true, so that records are acknowledged from memory")
 	fs.VarP(&duration, "duration", "d", "measured time: 30, 30s or 5m")
 	fs.VarP(&warmup, "warmup", "w", "load before that without measuring")
 	fs.IntVarP(&o.Concurrency, "concurrency", "c", 128, "tasks of the closed loop, all on one client")
