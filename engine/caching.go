@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/engine/batch"
 	"millrace/internal/disabledrules"
 )
 
@@ -29,6 +30,13 @@ type cachingState struct {
 	inDoubt    atomic.Bool  // see InDoubt
 	flushUntil atomic.Int64 // end of the newest batch that is never acknowledged from memory
 	lostEpoch  atomic.Int32 // see SetLostEpoch
+	// gaps has the earliest batch that confirmGap has refused, by producer id. Log.mu guards it.
+	gaps map[int64]refusedGap
+}
+
+type refusedGap struct {
+	lostEpoch, sequence int32
+	producerEpoch       int16
 }
 
 // ackCached moves AckEnd to the end of the log, if the log may acknowledge from memory now. endMu must be held.
@@ -66,6 +74,23 @@ func (l *Log) lostAt() int64 {
 	}
 	_, end := l.epochs.EndOffsetFor(epoch-1, l.end)
 	return end
+}
+
+// confirmGap accepts a gap only when its batch comes for the second time. The first one may have overtaken a batch that the producer
+// still has, and after an error a producer resumes with its oldest batch. mu must be held.
+func (l *Log) confirmGap(h *batch.Header) error {
+	now := refusedGap{l.caching.lostEpoch.Load(), h.BaseSequence, h.ProducerEpoch}
+	was := l.caching.gaps[h.ProducerID]
+	switch {
+	case was == now:
+		delete(l.caching.gaps, h.ProducerID)
+		return nil
+	case l.caching.gaps == nil:
+		l.caching.gaps = map[int64]refusedGap{h.ProducerID: now}
+	case was.lostEpoch != now.lostEpoch || was.producerEpoch != now.producerEpoch || now.sequence < was.sequence:
+		l.caching.gaps[h.ProducerID] = now
+	}
+	return ErrGapUnconfirmed
 }
 
 // noteOldestCommit publishes since when the oldest commit that is not flushed exists. Driver only; mu must be held.

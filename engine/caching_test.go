@@ -183,6 +183,11 @@ func TestProducerMaySkipWhatTheLogHasLost(t *testing.T) {
 			t.Errorf("sequence %d must be taken on trust: %t", sequence, want)
 		}
 	}
+	for _, sequence := range []int32{16, 17, 15, 16} { // 16 has overtaken 15
+		if err := send(3, sequence); !errors.Is(err, ErrGapUnconfirmed) {
+			t.Errorf("sequence %d: %v", sequence, err)
+		}
+	}
 	must.OK(t, send(3, 15))
 	if err := send(3, 20); !errors.Is(err, producer.ErrOutOfOrderSequence) {
 		t.Errorf("a second gap: %v", err)

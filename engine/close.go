@@ -52,7 +52,7 @@ func (e *Engine) shutdown(ctx context.Context) error {
 		}
 	}
 	if err == nil && e.Failed() == nil {
-		e.writeUnflushed(true)
+		_ = e.writeUnflushed(true)
 	}
 	e.stopDrivers.Store(true)
 	for _, s := range e.shards {

@@ -11,6 +11,8 @@ import (
 var (
 	// ErrBusy means that the tail ring or the WAL is full: the device is behind. Retry after Shard.OnRoom.
 	ErrBusy = errors.New("engine: no room in the commit buffers")
+	// ErrGapUnconfirmed means that a batch may follow records that the log has lost. The producer must send it again.
+	ErrGapUnconfirmed = errors.New("engine: the batch follows records that may have been lost; send it again")
 	// ErrDiskFull means that the filesystem has no room for more data. Reads are still served.
 	ErrDiskFull = errors.New("engine: disk full")
 	// ErrTooManyProducers means that the log takes no batch of this producer for now; see ProducerMemory.

@@ -123,7 +123,7 @@ func (l *Log) checkProducer(h batch.Header, leaderEpoch int32, a *producer.Admis
 	}
 	v, err := l.producers.Check(h, leaderEpoch, a)
 	if errors.Is(err, producer.ErrOutOfOrderSequence) && l.producers.SkipsLoss(&h, l.lostAt()) {
-		return v, nil
+		return v, l.confirmGap(&h)
 	}
 	return v, err
 }

@@ -101,8 +101,13 @@ func (l *Log) ResetLike(src *Log, first int64) error {
 	return l.ResetToSeed(src.SeedAt(first), start, run)
 }
 
-// FlushLike completes a copy that has all records of src: it is durable, with the log start and local start of src.
+// FlushLike completes a copy that has all records of src: it is durable, with the log start, local start and doubt of src.
 func (l *Log) FlushLike(src *Log) error {
+	if src.InDoubt() {
+		if err := l.inheritDoubt(); err != nil {
+			return err
+		}
+	}
 	src.mu.Lock()
 	start, local, run := src.LogStartOffset(), src.LocalStart(), src.LocalRun()
 	src.mu.Unlock()

@@ -41,6 +41,12 @@ func (l *Log) EndDoubt() {
 	}
 }
 
+// inheritDoubt puts the copy of a log in doubt, also for later starts. It blocks on the device.
+func (l *Log) inheritDoubt() error {
+	l.caching.inDoubt.Store(true)
+	return l.e.writeUnflushed(false)
+}
+
 // readUnflushed reads the file at the end of recovery. If it is damaged, all logs are in doubt.
 func (e *Engine) readUnflushed() error {
 	u := &e.unflushed
@@ -69,12 +75,13 @@ func (e *Engine) readUnflushed() error {
 // noteUnflushed updates the file after settings have changed. It blocks on the device.
 func (e *Engine) noteUnflushed() {
 	if e.refusal() == nil && e.unflushed.due.Load() {
-		e.writeUnflushed(false)
+		_ = e.writeUnflushed(false)
 	}
 }
 
-// writeUnflushed makes the file name the logs that it must. closing means that no log takes records any more.
-func (e *Engine) writeUnflushed(closing bool) {
+// writeUnflushed makes the file name the logs that it must. closing means that no log takes records any more. A caller may
+// ignore the error: the engine has failed, or it tries again when the disk has room.
+func (e *Engine) writeUnflushed(closing bool) error {
 	u := &e.unflushed
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -101,8 +108,9 @@ func (e *Engine) writeUnflushed(closing bool) {
 			u.due.Store(true)
 			if !disk.NoSpace(err) {
 				e.fail(fmt.Errorf("engine: %w", err))
+				return ErrFailed
 			}
-			return
+			return ErrDiskFull
 		}
 		u.known.Store(true)
 		u.logs = ids
@@ -110,6 +118,7 @@ func (e *Engine) writeUnflushed(closing bool) {
 	for _, l := range caching {
 		l.caching.named.Store(true)
 	}
+	return nil
 }
 
 // endCaching reports whether everything that the log has acknowledged is flushed. It then acknowledges nothing from memory until it is

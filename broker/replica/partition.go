@@ -230,11 +230,11 @@ type Acks struct {
 
 // Append appends one validated batch. Like engine.Log.Append it never blocks, and the caller keeps the batch. acked
 // reports that the batch is acknowledged already. Otherwise w.Acked(tag) is called later exactly once, on any
-// goroutine, unless w is nil.
+// goroutine, unless w is nil. A batch that is acknowledged from memory may wake the partition's other waiters during the call.
 func (p *Partition) Append(r engine.AppendRequest, a Acks, w AckWaiter, tag int) (res engine.AppendResult, acked bool, err error) {
 	p.mu.Lock()
 	res, acked, err = p.appendAndWait(r, a, w, tag)
-	if err == nil && !p.lead.HasFollowers() && p.log.AckEnd() > p.hw.Load() {
+	if end := p.log.AckEnd(); err == nil && !p.lead.HasFollowers() && end > max(p.hw.Load(), p.log.DurableEnd()) {
 		p.settleAndUnlock(false) // the log has acknowledged the batch from memory, and no follower will
 	} else {
 		p.mu.Unlock()

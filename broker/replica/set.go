@@ -486,6 +486,9 @@ func (s *Set) replicaOf(t *Topic, parts []*Partition, index int32, rp *raft.Part
 // openPartition returns the partition for a log. inherited means that an earlier process may have had the replica.
 func (s *Set) openPartition(t *Topic, index int32, log *engine.Log, inherited bool) *Partition {
 	p := &Partition{Topic: t.Name, TopicID: t.ID, Index: index, set: s, log: log, epoch: NoEpoch}
+	if t.Settings().Engine.Internal {
+		log.EndDoubt() // it never caches, so only a damaged file or an older release has named it
+	}
 	p.comparison.due = inherited && s.uncompared.enabled || log.InDoubt()
 	// The recorded high watermark is a lower bound; the leader or the followers will report a newer one.
 	hw := min(max(log.HighWatermarkHint(), log.LocalStart()), log.AppendedEnd())

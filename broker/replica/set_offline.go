@@ -133,7 +133,7 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	p.stale, p.catchUp, p.ledUntil, p.comparison = old.stale, old.catchUp, old.ledUntil, old.comparison
 	if log == old.log {
 		p.damage.Store(old.damage.Load())
-	} else if log.InDoubt() {
+	} else if log.InDoubt() && !p.comparison.due {
 		p.comparison = comparison{due: true}
 	}
 	if rp.Leader == s.nodeID && rp.LeaderEpoch <= old.epoch {

@@ -50,7 +50,7 @@ func CodeOf(err error) int16 {
 		return errcode.TransactionCoordinatorFenced
 	case errors.Is(err, producer.ErrNotAdmitted), errors.Is(err, producer.ErrStaleAdmission):
 		return errcode.NotEnoughReplicas // retriable
-	case errors.Is(err, engine.ErrTooManyProducers):
+	case errors.Is(err, engine.ErrTooManyProducers), errors.Is(err, engine.ErrGapUnconfirmed):
 		return errcode.NotEnoughReplicas // all libraries retry it, also old ones, and ask for no metadata
 	case errors.Is(err, producer.ErrOlderOpen):
 		return errcode.TransactionAbortable

@@ -13,7 +13,7 @@ import (
 )
 
 // This file checks the promise of write.caching: an acknowledged record is lost only if every replica that had it has crashed before
-// flushing it, or has stayed away for longer than the others wait. The ledger accepts no loss without the election that announces it.
+// flushing it, or has stayed away while it was not in sync. The ledger accepts no loss without the election that announces it.
 
 var cachingSeeds = flag.Int("sim.caching", 150, "seeds of the simulation of write caching")
 
@@ -114,6 +114,19 @@ var cachingStories = map[string]func() string{
 			if leader := w.ledger.image(p).Leader; leader != 6 || p.end < flushed {
 				w.fail("node %d leads with the records to %d, and node 6 had flushed %d", leader, p.end, flushed)
 			}
+		})
+	},
+	"a replica that was in sync stays away for longer than the others' patience": func() string {
+		return tellCaching(2, []int32{4, 5}, func(w *world, p *partLedger) {
+			awaitCached(w.node(4), p)
+			w.node(4).crash(false)
+			w.node(5).crash(false)
+			w.node(4).start()
+			if w.pass(2 * compare.Patience); w.stats.cachedCrashes > 0 {
+				w.fail("the partition goes on without a replica that was in sync")
+			}
+			w.node(5).start()
+			w.await("the accepted loss", func() bool { return w.stats.cachedCrashes > 0 })
 		})
 	},
 	"the only replica crashes": func() string {

@@ -126,6 +126,21 @@ func TestCachingLogStaysInDoubtWhileItsDiskIsAbsent(t *testing.T) {
 	}
 }
 
+func TestMovedLogStaysInDoubt(t *testing.T) {
+	n, k := threeDisks(t), key(1, 1)
+	n.log(k).SetConfig(engine.LogConfig{Caching: true})
+	n.List()[1].e.StepClock()
+	n.kill()
+	n.start()
+	n.move(k, "/c")
+	must.OK(t, n.finishMoves())
+	n.kill()
+	n.start()
+	if n.wantLayout("/a online 1; /b online 0; /c online 2; "); !n.log(k).InDoubt() {
+		t.Error("the move has ended the doubt")
+	}
+}
+
 // absent starts the node once without the disk /b.
 func (n *node) absent() {
 	n.kill()

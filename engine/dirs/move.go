@@ -199,13 +199,13 @@ func (d *Dirs) cancelFailedMoves() {
 
 // Copy does one step of the oldest move that can go on: it copies about a megabyte of committed records, or budget bytes
 // if that is less and not 0, but one batch at least. If the future log then has all of them within the budget, Copy returns
-// the source, for Switch. A move waits while one of its directories hangs or its source is in doubt, and Tidy cancels it if its target is full. It blocks.
+// the source, for Switch. A move waits while one of its directories hangs, and Tidy cancels it if its target is full. It blocks.
 func (d *Dirs) Copy(budget int) (bytes int, complete *engine.Log) {
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	i := slices.IndexFunc(d.moves, func(k Key) bool {
 		e := d.entry(k)
-		return e.dir.online() && !e.log.InDoubt() && e.move.to.online() && !e.move.to.Full()
+		return e.dir.online() && e.move.to.online() && !e.move.to.Full()
 	})
 	if i < 0 {
 		return 0, nil

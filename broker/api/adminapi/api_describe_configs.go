@@ -78,7 +78,7 @@ func (h *Handlers) describeResource(img *raft.Image, q *kmsg.DescribeConfigsRequ
 		if img.Topic(q.ResourceName) == nil {
 			return nil, request.Errorf(errcode.UnknownTopicOrPartition, "This server does not host this topic-partition.")
 		}
-		return h.conf.DescribeTopic(describedOverrides(img, q.ResourceName), names), nil
+		return h.describeTopic(img, q.ResourceName, names), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if q.ResourceName == "" {
 			return config.DescribeDynamic(img.ClusterConfig(), config.DynamicDefaultBroker, names), nil
@@ -105,6 +105,19 @@ func (h *Handlers) describeResource(img *raft.Image, q *kmsg.DescribeConfigsRequ
 	default:
 		return nil, resourceTypeFault(q.ResourceType)
 	}
+}
+
+// describeTopic returns a topic's settings. write.caching is false where the brokers' default does not apply.
+func (h *Handlers) describeTopic(img *raft.Image, topic string, names []string) []config.Entry {
+	overrides := describedOverrides(img, topic)
+	entries := h.conf.DescribeTopic(overrides, names)
+	caches := h.conf.Topic(overrides).WriteCaching && !topicname.IsInternal(topic) && img.Level >= raft.CachingLevel
+	for i := range entries {
+		if e := &entries[i]; e.Name == config.WriteCaching && !caches && *e.Value != "false" {
+			e.Value, e.Source, e.Synonyms = new("false"), config.Default, e.Synonyms[len(e.Synonyms)-1:]
+		}
+	}
+	return entries
 }
 
 // describedOverrides returns a topic's overrides for DescribeConfigs. __transaction_state is created with a min.insync.replicas for

@@ -68,6 +68,7 @@ type entry struct {
 	meta     *raft.Partition
 	own      Log
 	patience time.Duration
+	unclean  bool // the topic allows unclean elections
 	last     bool // the patience has ended, so this round decides
 
 	// needed are the replicas of which one, as a witness, ends the wait. All of them together end it too.
@@ -96,9 +97,9 @@ func (c *Comparer) Begin(now time.Duration) *Round {
 		if e.wait == nil {
 			e.wait = &wait{since: now, admitting: -1}
 		}
-		if c.o.CleanStop && !e.own.InDoubt {
+		if e.unclean = img.MayBeUnclean(t); c.o.CleanStop && !e.own.InDoubt {
 			e.patience = 0
-		} else if img.MayBeUnclean(t) {
+		} else if e.unclean {
 			e.patience = min(e.patience, uncleanPatience)
 		}
 		e.needed, e.last = needed(img, e.meta, c.o.NodeID, e.own), now >= e.since+e.patience
@@ -206,7 +207,7 @@ type Waiting struct {
 	// For are the brokers of which one must respond or become live.
 	For []int32
 	// Left is the time until the replica leads without them. It is negative if the wait has no end, because one of them has
-	// committed records that the replica lacks.
+	// or may have committed records that the replica lacks.
 	Left time.Duration
 }
 
@@ -219,6 +220,8 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 		switch {
 		case len(silent) > 0 && left > 0:
 			out.Waiting = append(out.Waiting, Waiting{e.p, silent, left})
+		case e.mayHaveLost(r.img) && !e.unclean && len(e.eligibleOf(silent)) > 0:
+			out.Waiting = append(out.Waiting, Waiting{e.p, e.eligibleOf(silent), -1})
 		case e.greatest != raft.NoBroker && r.img.Serves(e.meta, e.greatest) && e.mayHaveLost(r.img):
 			h.acceptLoss(e, e.greatest, &out)
 		case e.greatest != raft.NoBroker && r.img.Serves(e.meta, e.greatest):
@@ -251,6 +254,11 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 // mayHaveLost reports whether every replica that has responded may lack acknowledged records.
 func (e *entry) mayHaveLost(img *raft.Image) bool {
 	return e.own.InDoubt && !e.witnessed && img.Level >= raft.CachingLevel
+}
+
+// eligibleOf returns those of the replicas that are in the ISR or ELR.
+func (e *entry) eligibleOf(replicas []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return !eligible(e.meta, id) })
 }
 
 // awaited returns the needed replicas that have not responded, unless a witness has.

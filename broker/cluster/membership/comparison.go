@@ -201,7 +201,7 @@ func (n *node) reportComparison(out compare.Outcome) {
 		})
 	}
 	if losses.Len() > 0 {
-		n.log.Warn("all in-sync replicas of partitions with write.caching have crashed: these go on with the longest log, and records that were only in memory are lost",
+		n.log.Warn("all in-sync replicas of partitions with write.caching have crashed or are given up: these go on with the longest log, and lose any records that were only in memory",
 			"partitions", losses.String())
 	}
 	if yielding.Len() > 0 {

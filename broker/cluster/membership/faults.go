@@ -75,7 +75,7 @@ type ComparisonWait struct {
 	Count int `json:"count"`
 	// First has the first of them, each with the nodes for which it waits.
 	First []LeaderlessPartition `json:"first"`
-	// Left is the time until they lead without these nodes. That does not hold for all if Endless is set: such a node has
+	// Left is the time until they lead without these nodes. That does not hold for all if Endless is set: such a node may have
 	// committed records that the elected replica lacks, but is not live.
 	Left    Milliseconds `json:"left_ms"`
 	Endless bool         `json:"endless,omitempty"`

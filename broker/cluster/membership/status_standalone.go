@@ -20,6 +20,7 @@ func (o *Operator) StatusOrOwn(ctx context.Context) (ClusterStatus, error) {
 	o.addHealth(ctx, nodes)
 	partitions := countPartitions(img, nodes)
 	s := ClusterStatus{ClusterID: img.ClusterID, AnsweredBy: id, Controller: id, Level: int(img.Level), Nodes: []NodeStatus{*own}, Partitions: partitions}
+	s.LevelPossible = int(possibleLevel(img))
 	o.addMoves(ctx, &s)
 	return s, nil
 }

@@ -103,10 +103,11 @@ func comparisons(r *report) {
 		if w == nil {
 			continue
 		}
-		end := fmt.Sprintf("Start one of them%s; otherwise node %d goes on with its own records in %v",
+		end := fmt.Sprintf("Start one of them%s; otherwise node %d goes on without them in %v",
 			orItsDirectory(r.ClusterStatus, w.First), n.ID, w.Left.Duration().Round(time.Second))
 		if w.Endless {
-			end = fmt.Sprintf("Node %d lacks committed records, so it waits until the node that has them is live", n.ID)
+			end = fmt.Sprintf("Node %d may lack committed records, so it waits until the node that has them is live. "+
+				"A topic with write.caching goes on without them if you set unclean.leader.election.enable=true", n.ID)
 		}
 		r.add("%d partition(s) cannot be read or written until node %d has compared their logs with a node in brackets: %s. %s",
 			w.Count, n.ID, waitingList(w.First, w.Count), end)

@@ -51,7 +51,7 @@ func (t *test) prepare(ctx context.Context, step fault.Step, number int64) (even
 	if !t.o.caches() {
 		return events, nil
 	}
-	if step.Parts[0].Fault.Name == "blackout" { // a caching partition would wait a minute for the missing node
+	if step.Parts[0].Fault.Name == "blackout" { // a caching partition would wait for the missing node
 		return events, errors.Join(t.setCaching(ctx, false), t.awaitNoCaching(ctx))
 	}
 	if number%4 == 2 {

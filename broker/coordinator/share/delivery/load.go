@@ -55,7 +55,7 @@ func (q *Queue) start() (int64, error) {
 		if err == nil && !found.OK {
 			return q.part.Flushed(q.part.HighWatermark()), nil
 		}
-		return found.Offset, err
+		return q.part.Flushed(found.Offset), err
 	}
 }
 

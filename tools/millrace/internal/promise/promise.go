@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
-	"millrace/broker/request/topicname"
 	"millrace/tools/millrace/internal/permitted"
 )
 
@@ -34,26 +33,17 @@ func OfTopics(ctx context.Context, client *kgo.Client, topics ...string) map[str
 	return found
 }
 
-// of follows the rules of config.Topic.WriteCaching. It returns "" if the settings do not tell.
+// of returns "" if the settings do not tell. A broker without write.caching, such as Kafka, flushes first only with flush.messages=1.
 func of(topic kadm.ResourceConfig) string {
-	var caching, messages kadm.Config
+	values := map[string]string{}
 	for _, c := range topic.Configs {
-		switch c.Key {
-		case config.WriteCaching:
-			caching = c
-		case config.FlushMessages:
-			messages = c
-		}
+		values[c.Key] = c.MaybeValue()
 	}
-	const own = kmsg.ConfigSourceDynamicTopicConfig
-	flushesEach := messages.MaybeValue() == "1"
-	switch {
-	case caching.Value == nil && messages.Value == nil:
+	switch caching, messages := values[config.WriteCaching], values[config.FlushMessages]; {
+	case caching == "" && messages == "":
 		return ""
-	case caching.Value == nil && !flushesEach:
+	case strings.EqualFold(caching, "true"), caching == "" && messages != "1":
 		return Cached
-	case !strings.EqualFold(caching.MaybeValue(), "true"), topicname.IsInternal(topic.Name), flushesEach && messages.Source == own && caching.Source != own:
-		return Flushed
 	}
-	return Cached
+	return Flushed
 }
