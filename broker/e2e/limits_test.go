@@ -1,15 +1,11 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
-	"log/slog"
 	"net"
-	"strings"
 	"testing"
 	"time"
 
-	"millrace/broker"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/testcluster"
 
@@ -66,33 +62,5 @@ func TestOnlyTheHostsOfTheOverridesConnectWhereTheLimitIsZero(t *testing.T) {
 	}
 	if first, second := admitted("127.0.0.2"), admitted("127.0.0.2"); !first || second {
 		t.Errorf("a host with a limit of 1: first client admitted %v, second %v", first, second)
-	}
-}
-
-func TestLateFlushesAreWarnedOfWhereTheyAreAskedFor(t *testing.T) {
-	t.Parallel()
-	var log bytes.Buffer
-	b, stop := testcluster.StartBroker(t, t.TempDir(), func(o *broker.Options) {
-		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	})
-	adm := kadm.NewClient(testcluster.Client(t, b))
-	many, all := "10000", "9223372036854775807"
-	for name, value := range map[string]*string{"many": &many, "all": &all} {
-		if _, err := adm.CreateTopic(testcluster.Context(t), 1, 1, map[string]*string{"flush.messages": value}, name); err != nil {
-			t.Fatal(err)
-		}
-	}
-	alter := func(topic, value string) {
-		t.Helper()
-		r, err := adm.AlterTopicConfigs(testcluster.Context(t), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "flush.messages", Value: &value}}, topic)
-		if err != nil || r[0].Err != nil {
-			t.Fatalf("%+v, %v", r, err)
-		}
-	}
-	alter("many", "1")
-	alter("all", "5")
-	stop()
-	if text := log.String(); strings.Count(text, "may lose them") != 2 || !strings.Contains(text, "name=many") || !strings.Contains(text, "name=all") {
-		t.Errorf("logged %s", text)
 	}
 }

@@ -23,7 +23,7 @@ var decisive = []string{
 }
 
 // copied are the settings that follow the source. Those of flushes, replication and tiered storage describe the cluster and not
-// the topic: Kafka's default of flush.messages would turn off the flush before an acknowledgement here.
+// the topic.
 var copied = slices.Concat(decisive, []string{
 	"compression.gzip.level", "compression.lz4.level", "compression.zstd.level", config.CompressionType, config.MinCleanableDirtyRatio,
 	config.SegmentBytes, config.SegmentMs, config.TakesDeadLetters, config.MaxRecordBytes,
