@@ -233,27 +233,24 @@ type Acks struct {
 // goroutine, unless w is nil. A batch that is acknowledged from memory may wake the partition's other waiters during the call.
 func (p *Partition) Append(r engine.AppendRequest, a Acks, w AckWaiter, tag int) (res engine.AppendResult, acked bool, err error) {
 	p.mu.Lock()
-	res, acked, err = p.appendAndWait(r, a, w, tag)
-	if end := p.log.AckEnd(); err == nil && !p.lead.HasFollowers() && end > max(p.hw.Load(), p.log.DurableEnd()) {
-		p.settleAndUnlock(false) // the log has acknowledged the batch from memory, and no follower will
-	} else {
-		p.mu.Unlock()
-	}
-	return res, acked, err
-}
-
-// appendAndWait is Append for a caller that holds mu.
-func (p *Partition) appendAndWait(r engine.AppendRequest, a Acks, w AckWaiter, tag int) (res engine.AppendResult, acked bool, err error) {
 	if w == nil && !a.All && p.role == leader && p.lead.HoldsAcksZero() {
-		return res, false, errStopping
+		err = errStopping
+	} else {
+		res, err = p.append(r, a.All)
 	}
-	if res, err = p.append(r, a.All); err != nil {
+	if err != nil {
+		p.mu.Unlock()
 		return res, false, err
 	}
 	if !a.All {
 		p.lead.AcceptWeak(res.LastOffset + 1)
 	}
 	e := waitEntry{need: res.LastOffset + 1, tag: tag, w: w, deadline: a.Deadline, timeout: a.Timeout}
+	if hw, end := p.hw.Load(), p.log.AckEnd(); !p.lead.HasFollowers() && end > max(hw, p.log.DurableEnd()) && p.lead.CommittedEnd(hw, end) >= e.need {
+		p.settleAndUnlock(false) // the log has acknowledged the batch from memory, and no follower will
+		return res, true, nil
+	}
+	defer p.mu.Unlock()
 	if p.reached(e.need, a.All) {
 		return res, true, nil
 	}
@@ -316,7 +313,7 @@ func (p *Partition) mayBeReplaced() bool { return p.lead.HasFollowers() && !p.se
 // reached reports whether the records below need are acknowledged. mu must be held.
 func (p *Partition) reached(need int64, all bool) bool {
 	hw := p.hw.Load()
-	if all && p.lead.HasFollowers() {
+	if all {
 		return hw >= need
 	}
 	return p.lead.WeakAckEnd(hw, max(hw, p.log.AckEnd())) >= need

@@ -146,10 +146,15 @@ var cachingStories = map[string]func() string{
 			w.node(5).crash(false)
 			w.await("an ISR of one", func() bool { return len(w.ledger.image(p).ISR) == 1 })
 			w.pass(time.Second)
-			w.node(4).stallDisk(time.Second)
-			w.pass(500 * ms)
-			if log := w.node(4).replica(p).Log(); log.DurableEnd() == log.AppendedEnd() || p.end > log.DurableEnd() {
-				w.fail("%d records are acknowledged, and the last copy has flushed %d of %d", p.end, log.DurableEnd(), log.AppendedEnd())
+			w.node(4).setDiskSpeed(0, 50*ms)
+			log, before := w.node(4).replica(p).Log(), p.end
+			for began := w.now; w.now-began < time.Second; w.pass(ms) {
+				if p.end > log.DurableEnd() {
+					w.fail("%d records are acknowledged, and the last copy has flushed %d", p.end, log.DurableEnd())
+				}
+			}
+			if p.end == before {
+				w.fail("no progress in the story: the last copy acknowledges nothing")
 			}
 		})
 	},
