@@ -10,8 +10,8 @@ import (
 // eventFD is a counter in the kernel that threads use to wake each other.
 type eventFD int
 
-func newEventFD(flags int) (eventFD, error) {
-	fd, err := unix.Eventfd(0, flags|unix.EFD_CLOEXEC)
+func newEventFD() (eventFD, error) {
+	fd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
 	if err != nil {
 		return -1, fmt.Errorf("eventfd: %w", err)
 	}
@@ -34,7 +34,7 @@ func (e eventFD) add(n uint64) {
 	}
 }
 
-// take reads and resets the counter; a semaphore it lowers by 1. A non-blocking eventfd at zero returns 0.
+// take reads and resets the counter. It never blocks.
 func (e eventFD) take() uint64 {
 	var b [8]byte
 	for {

@@ -6,35 +6,37 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// pwriteWorkers is how many threads write at the same time. A large commit is split into up to eight writes; four
-// threads keep a device busy.
-const pwriteWorkers = 4
+// threadLinger is how long a thread of a pwriteQueue waits for another operation before it ends.
+const threadLinger = 5 * time.Second
 
-// pwriteQueue is the Queue for machines without io_uring: worker threads that block in pwritev2 and fdatasync. Threads
-// wake each other by eventfd only, because a Go channel or condition takes a locked thread several times as long.
+// pwriteQueue is the Queue for machines without io_uring. Each operation in flight has a thread that blocks in its system call, so
+// none waits for another, and the depth of the queue bounds the threads.
 //
-//	owner -> todo ring + wake (semaphore) -> worker -> done stack + ready (eventfd) -> owner
+//	owner -> the slot's thread (futex) -> done stack + ready (eventfd) -> owner
+//
+// A thread belongs to a slot, and starts when the slot is used. The free slots are a stack, so a light load keeps using the same few
+// threads, and the others end.
 type pwriteQueue struct {
 	nowQueue
-	ops    []pwriteOp
-	free   []int32 // slots that carry nothing; owner only
-	staged []int32 // queued since the last Submit; owner only
-
-	todo todoRing
-	wake eventFD // semaphore: one unit for each entry in todo
+	ops     []pwriteOp
+	threads []slotThread // one for each of ops
+	free    []int32      // slots that carry nothing; owner only
+	staged  []int32      // queued since the last Submit; owner only
+	linger  time.Duration
 
 	done  atomic.Int32 // 1 + slot of the newest finished operation, 0 when none; a stack linked by next
 	ready eventFD
-	// owed is how many signals on ready have not been read although Reap has taken their operations. A worker signals
+	// owed is how many signals on ready have not been read although Reap has taken their operations. A thread signals
 	// each time it finds the stack empty.
 	owed int64
 
-	workers sync.WaitGroup
-	closed  bool
+	running sync.WaitGroup // the threads
+	closed  atomic.Bool
 }
 
 type pwriteOp struct {
@@ -50,29 +52,20 @@ type pwriteOp struct {
 }
 
 func newPwriteQueue(depth int) (*pwriteQueue, error) {
-	wake, err := newEventFD(unix.EFD_SEMAPHORE)
+	ready, err := newEventFD()
 	if err != nil {
-		return nil, err
-	}
-	ready, err := newEventFD(unix.EFD_NONBLOCK)
-	if err != nil {
-		wake.close()
 		return nil, err
 	}
 	q := &pwriteQueue{
-		ops:    make([]pwriteOp, depth),
-		free:   make([]int32, 0, depth),
-		staged: make([]int32, 0, depth),
-		wake:   wake,
-		ready:  ready,
+		ops:     make([]pwriteOp, depth),
+		threads: make([]slotThread, depth),
+		free:    make([]int32, 0, depth),
+		staged:  make([]int32, 0, depth),
+		linger:  threadLinger,
+		ready:   ready,
 	}
-	q.todo.init(depth + pwriteWorkers)
 	for slot := depth - 1; slot >= 0; slot-- {
 		q.free = append(q.free, int32(slot))
-	}
-	for range min(depth, pwriteWorkers) {
-		q.workers.Add(1)
-		go q.work()
 	}
 	return q, nil
 }
@@ -117,13 +110,11 @@ func (q *pwriteQueue) stage(f File, id uint64) (*pwriteOp, error) {
 }
 
 func (q *pwriteQueue) Submit() error {
-	if len(q.staged) == 0 {
-		return nil
-	}
 	for _, slot := range q.staged {
-		q.todo.push(slot)
+		if !q.threads[slot].assign() {
+			q.running.Go(func() { q.work(slot) })
+		}
 	}
-	q.wake.add(uint64(len(q.staged)))
 	q.staged = q.staged[:0]
 	return nil
 }
@@ -141,7 +132,7 @@ func (q *pwriteQueue) Reap(dst []Completion) []Completion {
 		read := int64(q.ready.take())
 		q.owed -= read
 		if read == 0 {
-			// A worker is between its push and its signal. The signal will announce nothing new; a later call reads it.
+			// A thread is between its push and its signal. The signal will announce nothing new; a later call reads it.
 			return dst
 		}
 		// Look again: we may just have read the signal of a newer operation.
@@ -162,36 +153,32 @@ func (q *pwriteQueue) drain(dst []Completion, head int32) []Completion {
 }
 
 func (q *pwriteQueue) Close() error {
-	if q.closed {
+	if q.closed.Swap(true) {
 		return nil
 	}
-	q.closed = true
-	stop := min(len(q.ops), pwriteWorkers)
-	for range stop {
-		q.todo.push(todoStop)
+	// A thread that is still busy sees closed after it has become idle.
+	for slot := range q.threads {
+		q.threads[slot].dismiss()
 	}
-	q.wake.add(uint64(stop))
-	// The ring is first in, first out: what was submitted is written before the stop.
-	q.workers.Wait()
-	q.wake.close()
+	q.running.Wait()
 	q.ready.close()
 	return nil
 }
 
-// work is the loop of a worker thread.
-func (q *pwriteQueue) work() {
-	defer q.workers.Done()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+// work is the life of a slot's thread, which starts with an operation.
+func (q *pwriteQueue) work(slot int32) {
+	runtime.LockOSThread() // never unlocked, because Go ends a thread only together with a goroutine that is locked to it
+	op, thread := &q.ops[slot], &q.threads[slot]
 	for {
-		q.wake.take()
-		slot := q.todo.pop()
-		if slot == todoStop {
+		op.run()
+		thread.rest() // before the owner can learn that the slot is free
+		q.finish(slot, op)
+		if q.closed.Load() {
+			thread.dismiss()
+		}
+		if !thread.await(q.linger) {
 			return
 		}
-		op := &q.ops[slot]
-		op.run()
-		q.finish(slot, op)
 	}
 }
 
@@ -228,57 +215,4 @@ func shortWrite(n, want int) error {
 		return fmt.Errorf("%w: %d of %d bytes", ErrShortWrite, n, want)
 	}
 	return nil
-}
-
-// todoStop in the todo ring ends the worker that takes it.
-const todoStop = int32(-1)
-
-// todoRing is a bounded first-in first-out queue from one producer to many consumers. A consumer may pop only after it
-// got a unit of the semaphore that counts the entries, so pop never finds it empty. A cell's turn is t when it is free
-// for position t, and t+1 when it was filled for position t.
-type todoRing struct {
-	cells []todoCell
-	mask  uint64
-	head  atomic.Uint64 // next position to pop
-	tail  uint64        // next position to push; producer only
-}
-
-type todoCell struct {
-	turn atomic.Uint64
-	slot int32
-}
-
-func (r *todoRing) init(capacity int) {
-	size := 1
-	for size < capacity {
-		size *= 2
-	}
-	r.cells = make([]todoCell, size)
-	r.mask = uint64(size - 1)
-	for i := range r.cells {
-		r.cells[i].turn.Store(uint64(i))
-	}
-}
-
-func (r *todoRing) push(slot int32) {
-	cell := &r.cells[r.tail&r.mask]
-	// The ring has room for every slot, so the cell is free, or its last consumer is
-	// between two of its instructions.
-	for cell.turn.Load() != r.tail {
-		runtime.Gosched()
-	}
-	cell.slot = slot
-	cell.turn.Store(r.tail + 1)
-	r.tail++
-}
-
-func (r *todoRing) pop() int32 {
-	pos := r.head.Add(1) - 1
-	cell := &r.cells[pos&r.mask]
-	if cell.turn.Load() != pos+1 {
-		panic(fmt.Sprintf("BUG: popped position %d before it was pushed", pos))
-	}
-	slot := cell.slot
-	cell.turn.Store(pos + r.mask + 1)
-	return slot
 }
