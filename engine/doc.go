@@ -79,7 +79,7 @@
 //     Observer.Progress, OnCommit. It waits for nothing but a small commit that it writes itself (tune.Wait).
 //     EventFD or Waker.Wake wakes it, with a system call only if it sleeps. The commit path waits for no channel or mutex.
 //   - Five goroutines a shard, which may block: the mover (moveQueue.run), the checkpointer, which runs walWitness, purge and walEraser too, the keeper
-//     (keptLog.run), the read-ahead of kept files, and tendSlabs, which faults in free slabs and sizes the cache.
+//     (keptLog.run), and tendSlabs, which faults in free slabs and sizes the cache.
 //   - Goroutines that exist only while they have work: further movers on a device with a long latency, and the loaders of expected pages.
 //   - One goroutine each for housekeeping, retention, compaction, the reclaimer of kept files with the scrubber, orphan files, and the space of deleted files.
 //   - Some calls block and must not be made on an event loop: CreateLogs, DropLogs, Truncate, Reset, SetLogStart, Read

@@ -74,7 +74,6 @@ func (e *Engine) Start() {
 		e.backgroundAs("checkpointer", s.checkpointer.run)
 		e.backgroundAs("ring", s.tendSlabs)
 		e.backgroundAs("keeper", s.kept.run)
-		e.backgroundAs("read-ahead", s.kept.files.RunReadAhead)
 	}
 	e.backgroundAs("housekeeping", e.runHousekeeping)
 	e.backgroundAs("retention", e.runRetention)

@@ -249,10 +249,14 @@ func (e *Engine) open() error {
 }
 
 func (e *Engine) newStore() *segments.Store {
+	var newReadQueue func(int) (*disk.ReadQueue, error)
+	if e.device.gate != nil { // the files are the kernel's
+		newReadQueue = func(depth int) (*disk.ReadQueue, error) { return disk.NewReadQueue(e.o.IO, depth) }
+	}
 	return segments.NewStore(segments.Options{
 		FS: e.fs, Dir: e.o.path(format.LogsName), FirstGeneration: e.meta.FirstGeneration(),
 		OpenFilesMax: e.o.OpenFilesMax, SyncWorkers: e.o.syncWorkers, Eraser: e.eraser, Memory: e.o.ReadMemory, Heals: e.o.Heals, Gate: e.device.gate,
-		OpenDirect: e.openDirect, SyncDir: e.syncDir, CheckLinked: e.checkLinked,
+		OpenDirect: e.openDirect, NewReadQueue: newReadQueue, SyncDir: e.syncDir, CheckLinked: e.checkLinked,
 		Now: e.now, Warn: e.warn, OnWindow: func(w window.ID) { e.o.onWindow(w) },
 	})
 }

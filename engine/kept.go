@@ -108,7 +108,7 @@ func keptOf(w *wal.File) *keptFile {
 }
 
 func newKeptLog(s *Shard) *keptLog {
-	files := s.e.store.NewKeptFiles(s.path(format.KeptFolder), s.e.o.WALFileBytes)
+	files := s.e.store.NewKeptFiles(s.path(format.KeptFolder))
 	return &keptLog{s: s, wake: make(chan struct{}, 1), files: files, next: 1}
 }
 

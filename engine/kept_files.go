@@ -50,7 +50,6 @@ func (k *keptLog) step() bool {
 	if ending && k.s.mark() {
 		k.s.kick() // the Mark begins the next file
 	}
-	k.openToCache()
 	err := k.retire(unused)
 	if err == nil {
 		err = k.sweep()
@@ -253,23 +252,6 @@ func (k *keptLog) retire(files []*wal.File) error {
 	s.mu.Unlock()
 	k.poke()
 	return nil
-}
-
-// openToCache lets readers use the page cache for the files that are full.
-func (k *keptLog) openToCache() {
-	s := k.s
-	s.mu.Lock()
-	written := k.next
-	if w := s.wal.Current(); w != nil && w.Kept() != nil {
-		written = keptOf(w).number
-	} else if len(k.ready) > 0 {
-		written = keptOf(k.ready[0]).number
-	}
-	if w := s.commits.flight.oldest; w != nil && w.Kept() != nil && !disabledrules.CacheFileInFlight {
-		written = min(written, keptOf(w).number) // the file before the current one may still be written
-	}
-	s.mu.Unlock()
-	k.files.OpenToCache(written)
 }
 
 // measureBatch is how many sizes a step looks up.

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"os"
 	"slices"
 	"time"
@@ -41,7 +40,7 @@ const (
 // puncher is used by the reclaimer's thread only.
 type puncher struct {
 	e           *Engine
-	unsupported bool  // the filesystem frees nothing by holes, or a seccomp filter denies a call that they need
+	unsupported bool  // the filesystem frees nothing by holes
 	shortest    int64 // dead ranges below this length are short
 
 	// The pass that is under way.
@@ -160,14 +159,13 @@ func (p *puncher) punch(f *keptFile) bool {
 	}
 	dead, bytes, short := p.holesOf(p.needed.Dead(f.number, info.Size))
 	if (bytes > f.punched || bytes > 0 && short > 0) && (info.Links == 1 || disabledrules.PunchUnretired) {
-		p.k.files.Forget(f.number) // mapped pages would stay in the cache
 		switch err = lendSpare(&e.o, spareForDeletion, func() error { return p.punchHoles(path, dead) }); {
 		case err == nil:
 			f.punched = bytes
 		case unsupported(err):
 			p.unsupported, p.left = true, nil
 			return false
-		case errors.Is(err, disk.ErrInUse), disk.NoSpace(err), isMissing(err):
+		case disk.NoSpace(err), isMissing(err):
 		default:
 			e.o.Warn("the space of deleted records in %s cannot be freed; see: millrace log check: %v", path, err)
 			err = nil // the move-out takes over
@@ -211,11 +209,8 @@ func (p *puncher) punchHoles(path string, holes []disk.Range) error {
 		pass.Leave()
 		pass = lane.Enter(gate.Whole)
 	}
-	if err = f.PunchHoles(holes, turn); err != nil && !errors.Is(err, disk.ErrInUse) {
+	if err := f.PunchHoles(holes, turn); err != nil {
 		return err
 	}
-	if err := f.Fdatasync(); err != nil {
-		return err
-	}
-	return err
+	return f.Fdatasync()
 }

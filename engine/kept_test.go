@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -582,7 +581,7 @@ func TestKeptBatchesBesideOtherWork(t *testing.T) {
 				return
 			}
 			for _, s := range spans {
-				if path, _ := os.Readlink(fmt.Sprint("/proc/self/fd/", s.FD)); s.Mem == nil && strings.Contains(path, "/kept/") {
+				if s.Budgeted {
 					ranges++
 				}
 			}
@@ -596,7 +595,7 @@ func TestKeptBatchesBesideOtherWork(t *testing.T) {
 	stop()
 	others.Wait()
 	if _, err := os.Stat(e.shards[0].kept.files.Dir()); err != nil || ranges == 0 {
-		t.Errorf("%d ranges of kept files were read: %v", ranges, err)
+		t.Errorf("%d batches were read from kept files: %v", ranges, err)
 	}
 	_ = e.Close(ctx) // without a last checkpoint
 	if r, err := offline.Check(nil, o.Dir); err != nil || len(r.Problems) > 0 {

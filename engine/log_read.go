@@ -18,15 +18,16 @@ type (
 	ReadInfo = segments.Result
 	// Span is a piece of a read's result: memory or a range of a file.
 	Span = segments.Span
-	// ReadMemory is a limited amount of memory for reads.
+	// ReadMemory is the memory into which kept files are read.
 	ReadMemory = segments.ReadMemory
 	// Releaser is a reference that must be released once.
 	Releaser = segments.Releaser
 )
 
-// NewReadMemory returns a ReadMemory with limits for the buffers in use and for the size of the mapped files.
-func NewReadMemory(bufferBytes, mappedBytes int64) *ReadMemory {
-	return segments.NewReadMemory(bufferBytes, mappedBytes)
+// NewReadMemory returns a ReadMemory that may take some bytes, and more of them while spare says that the machine has room; see
+// CacheOptions.Spare. spare may be nil.
+func NewReadMemory(bytes, more int64, spare func() int64) *ReadMemory {
+	return segments.NewReadMemory(bytes, more, spare)
 }
 
 // ReleaseSpans releases the owners of spans that will not be sent, and clears the spans.

@@ -48,7 +48,7 @@ type Options struct {
 	Cache CacheOptions
 	// Keep says which batches are written once.
 	Keep KeepOptions
-	// ReadMemory is the memory for reads of short kept batches. Directories may share it. Without it each batch is a range of its file.
+	// ReadMemory holds what was read from kept files. Directories may share it. The default has 64 MiB.
 	ReadMemory *ReadMemory
 	// ProducerMemory limits the state of producers. Directories may share it. Default: no limit.
 	ProducerMemory *ProducerMemory
@@ -94,6 +94,9 @@ type Options struct {
 func (o Options) withDefaults() Options {
 	if o.FS == nil {
 		o.FS = disk.OS()
+	}
+	if o.ReadMemory == nil {
+		o.ReadMemory = NewReadMemory(64<<20, 0, nil)
 	}
 	if o.NewQueue == nil {
 		o.NewQueue = disk.NewQueue

@@ -195,7 +195,7 @@ func (x *scrubber) wipe(k *keptLog, number uint64) bool {
 	if err != nil || info.Links > 1 {
 		return err == nil || isMissing(err)
 	}
-	k.files.Forget(number) // mapped pages would stay in the cache
+	k.files.Forget(number) // the deleted records leave the memory too
 	dead := x.needed.DeadBytes(number, info.Size)
 	if holes, rest := splitHoles(dead); len(holes) > 0 && e.reclaimers.puncher.possible() && e.reclaimers.puncher.punchHoles(path, holes) == nil {
 		dead = rest

@@ -59,7 +59,6 @@ func (r *recovery) loadKept() error {
 		owner.add(r.kept[n])
 		k.next = max(k.next, n+1)
 	}
-	k.files.CachedBelow.Store(k.next)
 	r.s.e.orphanFiles.kept = append(r.s.e.orphanFiles.kept, orphanEra{k, r.unpinned})
 	return r.verifyKeptFiles(numbers)
 }
@@ -94,7 +93,6 @@ func (r *recovery) keptInWAL(w *wal.File, number uint64) {
 	f.inWAL = true
 	w.MarkKept(f)
 	k.next = max(k.next, number+1)
-	k.files.CachedBelow.Store(min(k.files.CachedBelow.Load(), number))
 }
 
 // orphanEra has the kept files of a shard that no segment of the checkpoint pins.

@@ -26,6 +26,7 @@ type simCache struct {
 func (s *sim) chooseCache() {
 	c := &s.cache
 	c.rng, c.spare = rand.New(rand.NewPCG(s.seed, 0x6361636865)), 1<<30
+	s.o.ReadMemory = NewReadMemory([]int64{0, 32 << 10, 64 << 10, 512 << 10}[s.seed/6%4], 0, nil)
 	s.o.Cache = CacheOptions{
 		Bytes: []int64{0, 80 << 10, 200 << 10, 1 << 20}[c.rng.IntN(4)],
 		Spare: func() int64 { return c.spare },
@@ -80,6 +81,7 @@ func (s *sim) endSlowRead() {
 
 // checkPins ends the last read, and fails if a slab is still pinned. Such a slab would never be used again.
 func (s *sim) checkPins() {
+	s.endFetch()
 	s.endSlowRead()
 	for _, sh := range s.e.shards {
 		for _, b := range sh.ring.Slabs() {

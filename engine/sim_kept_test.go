@@ -81,21 +81,10 @@ func (s *sim) nameInWAL(path string) string {
 	return path
 }
 
-// checkCachedRead holds the engine to the rule that the page cache never has a part of a file that is being written.
+// checkCachedRead holds the engine to the rule that the page cache has no part of a kept file, which direct writes would leave stale.
 func (s *sim) checkCachedRead(name string) {
-	if s.e == nil {
-		return
-	}
-	for _, sh := range s.e.shards {
-		files := append([]*wal.File{sh.wal.Current()}, sh.kept.ready...)
-		for _, g := range sh.flight.groups {
-			files = append(files, g.file)
-		}
-		for _, w := range files {
-			if w != nil && w.Kept() != nil && sh.kept.files.Path(keptOf(w).number) == name {
-				s.fatal("%s is read through the page cache while it takes commits", name)
-			}
-		}
+	if _, kept := format.ParseKeptFile(filepath.Base(name)); kept && s.e != nil && !s.opening {
+		s.fatal("%s is read through the page cache", name)
 	}
 }
 

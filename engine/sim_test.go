@@ -77,14 +77,16 @@ type sim struct {
 	txns     bool  // producers write in transactions
 	txnStart int64 // of the newest one
 	cache    simCache
+	fetch    simFetch
 }
 
 // stepFS writes segments and checkpoints block by block, so that a full disk shows as what
 // it is: a real file's WriteAt goes on after a short count and meets ENOSPC.
 type stepFS struct {
 	*simdisk.Disk
-	onWrite func(name string, off int64) // nil: nobody wants to know
-	onRead  func(name string)            // through the page cache; likewise
+	onWrite      func(name string, off int64) // nil: nobody wants to know
+	onRead       func(name string)            // through the page cache; likewise
+	onDirectRead func(name string)
 }
 
 type stepFile struct {
@@ -99,7 +101,7 @@ func (d stepFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, er
 		return f, err // a queue wants its own files
 	}
 	if flag&disk.Direct != 0 {
-		return stepFile{f, d.onWrite, nil}, nil
+		return stepFile{f, d.onWrite, d.onDirectRead}, nil
 	}
 	return stepFile{f, d.onWrite, d.onRead}, nil
 }
@@ -327,7 +329,7 @@ func newSim(t testing.TB, seed uint64) *sim {
 	}
 	s.mend()
 	s.o = Options{
-		Dir: "/data", FS: stepFS{s.disk, s.checkWrite, s.checkCachedRead},
+		Dir: "/data", FS: stepFS{s.disk, s.checkWrite, s.checkCachedRead, s.noteDirectRead},
 		NewQueue: func(disk.Mode, int) (disk.Queue, string, error) {
 			return s.disk.NewQueue(queueDepth), "", nil
 		},
@@ -631,7 +633,9 @@ func (s *sim) run(cycles, steps int) {
 			s.armCut(steps * 3)
 		}
 		for range steps {
-			s.step()
+			if s.step(); !s.disk.PowerIsOut() && s.e.Failed() == nil {
+				s.stepFetch()
+			}
 			if s.disk.PowerIsOut() || s.e.Failed() != nil {
 				break
 			}
@@ -1416,7 +1420,7 @@ const cutsWanted = 100
 func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 	t.Parallel()
 	var cuts [window.Count]int
-	holes, cached := 0, 0
+	holes, cached, busy := 0, 0, 0
 	n := *simSeeds
 	if testing.Short() {
 		n /= 10
@@ -1425,7 +1429,10 @@ func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 		s := newSim(t, seed)
 		s.cuts, s.holes = &cuts, &holes
 		s.run(6, 150)
-		cached += s.cache.hits
+		cached, busy = cached+s.cache.hits, busy+s.fetch.busy
+	}
+	if t.Logf("reads of kept files beside other work: %d", busy); busy == 0 && !testseed.Replaying() {
+		t.Error("the engine has never gone on during a read of a kept file: the simulation does not test that")
 	}
 	if t.Logf("reads from the cache: %d", cached); cached == 0 && !testseed.Replaying() {
 		t.Error("no read has met the cache: the simulation does not test it")

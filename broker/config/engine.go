@@ -55,7 +55,7 @@ func (b *Broker) Keep() engine.KeepOptions {
 	}
 }
 
-// NewReadMemory returns the memory for reads of short batches in kept WAL files.
-func (b *Broker) NewReadMemory() *engine.ReadMemory {
-	return engine.NewReadMemory(b.long("millrace.read.buffer.bytes"), b.long("millrace.read.map.bytes"))
+// NewReadMemory returns the memory for reads of kept WAL files. spare is that of engine.CacheOptions.
+func (b *Broker) NewReadMemory(spare func() int64) *engine.ReadMemory {
+	return engine.NewReadMemory(b.long("millrace.read.buffer.bytes"), b.long("millrace.read.map.bytes"), spare)
 }

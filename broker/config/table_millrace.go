@@ -149,11 +149,11 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.read.buffer.bytes", Type: Long, Default: "67108864", Valid: atLeast(0),
-		Doc: "Memory into which reads gather short batches of kept WAL files, for all consumers and followers together. While it is used up, each such batch is sent from its file, which takes more CPU time.",
+		Doc: "Memory into which the broker reads kept WAL files, for all consumers and followers together. The more of it slow consumers hold, the smaller responses become.",
 	},
 	{
 		Name: "millrace.read.map.bytes", Type: Long, Default: "2147483648", Valid: atLeast(0),
-		Doc: "Total size of the kept WAL files that are mapped into memory, for consumers without TLS that read a backlog of short batches. These pages belong to the page cache, but count as resident memory of the process. 0 maps nothing.",
+		Doc: "Further memory for what was read from kept WAL files, so that other consumers need not read it again. The broker takes it only on the terms of its cache of recent records, and only while that cache leaves room. It gives the memory back five minutes after the last read. 0 takes none.",
 	},
 	{
 		Name: "millrace.wal.erase.ms", Type: Long, Default: "864000000", Valid: between(10_000, 100*365*24*3600*1000),

@@ -8,6 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+var pageBytes = os.Getpagesize()
+
 // Evicted reports whether some page of the range [from, to) is outside the page cache, or the kernel does not tell. It is false for a
 // file without a descriptor.
 func Evicted(f File, from, to int64) bool {
@@ -30,7 +32,7 @@ func CachedPages(f File, from, to int64) ([]byte, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("mmap", err)
 	}
-	defer Unmap(m)
+	defer func() { _ = unix.Munmap(m) }()
 	pages := make([]byte, (len(m)-1)/pageBytes+1)
 	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
 		return nil, os.NewSyscallError("mincore", errno)

@@ -99,9 +99,9 @@ type File interface {
 	// Fallocate reserves space. keepSize leaves the length as it is, else the
 	// length grows to off+length.
 	Fallocate(off, length int64, keepSize bool) error
-	// PunchHoles frees the whole blocks within some ranges, which then read as zeros. The file must be open for reading and writing.
-	// Bytes that sendfile has taken from it are still sent as they were. turn is called now and then, and may wait. The error is
-	// EOPNOTSUPP where holes would free nothing, or ErrInUse.
+	// PunchHoles frees the whole blocks within some ranges, which then read as zeros. It is not for a file that sendfile has served,
+	// since the kernel zeroes cached pages in place. turn is called now and then, and may wait. The error is EOPNOTSUPP where holes would
+	// free nothing.
 	PunchHoles(holes []Range, turn func()) error
 	// Truncate sets the length. Never call it on a file that is being served.
 	Truncate(size int64) error

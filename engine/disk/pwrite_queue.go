@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -42,7 +43,8 @@ type pwriteQueue struct {
 type pwriteOp struct {
 	id    uint64
 	fd    int
-	sync  bool // fdatasync, else a write
+	read  bool
+	sync  bool // fdatasync
 	dsync bool
 	off   int64
 	p     []byte
@@ -82,6 +84,14 @@ func (q *pwriteQueue) Write(f File, p []byte, off int64, dsync bool, id uint64) 
 	op.dsync, op.off = dsync, off
 	op.p = p
 	return nil
+}
+
+func (q *pwriteQueue) read(f File, p []byte, off int64, id uint64) error {
+	op, err := q.stage(f, id)
+	if err == nil {
+		op.read, op.p, op.off = true, p, off
+	}
+	return err
 }
 
 func (q *pwriteQueue) Fsync(f File, id uint64) error {
@@ -198,6 +208,12 @@ func (q *pwriteQueue) finish(slot int32, op *pwriteOp) {
 }
 
 func (op *pwriteOp) run() {
+	for op.read {
+		if op.n, op.err = unix.Pread(op.fd, op.p, op.off); !errors.Is(op.err, unix.EINTR) {
+			op.err = cmp.Or(op.err, shortRead(op.n, len(op.p)))
+			return
+		}
+	}
 	if op.sync {
 		for {
 			op.err = unix.Fdatasync(op.fd)

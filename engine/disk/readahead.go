@@ -135,13 +135,6 @@ func Ask(f File, at, end int64) {
 	}
 }
 
-// NoReadAhead makes the kernel read only the pages of f that a call needs.
-func NoReadAhead(f File) {
-	if f.Fd() != NoFD {
-		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
-	}
-}
-
 // Await waits for a range that was asked for, by reading some of its bytes.
 func Await(f File, at, end int64) error {
 	var b [1]byte

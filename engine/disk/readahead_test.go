@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"millrace/internal/testkit/must"
 	"os"
 	"path/filepath"
 	"testing"
@@ -104,7 +105,7 @@ func TestReadAheadCompletesAPageThatIsPartlyCached(t *testing.T) {
 	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &unix.Cachestat_t{}, 0); err != nil {
 		t.Skip("SKIPPED, no cachestat here: ", err)
 	}
-	NoReadAhead(f)
+	noReadAhead(t, f)
 	if err := Await(f, 0, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +196,7 @@ func TestReadAheadOfAPartTakesItsHugePage(t *testing.T) {
 
 func TestAHugePageThatIsReadAloneFetchesNoSuccessor(t *testing.T) {
 	f := coldFile(t, 3*HugePage)
-	NoReadAhead(f)
+	noReadAhead(t, f)
 	if !smallPages || !askHuge(f, 0, HugePage, true, noTurn) || cachedBytes(f, 0, HugePage) == 0 {
 		t.Skip("SKIPPED, this kernel reads no huge page at once, or has no cachestat")
 	}
@@ -213,7 +214,7 @@ func TestTheMissingPartOfARangeEndsBeforeItsCachedPages(t *testing.T) {
 	if residentPages(t, f, int(8*page)) > 0 {
 		t.Skip("SKIPPED: this file system keeps its pages")
 	}
-	NoReadAhead(f)
+	noReadAhead(t, f)
 	if _, err := f.ReadAt(make([]byte, 2*page), 6*page); err != nil {
 		t.Fatal(err)
 	}
@@ -222,4 +223,9 @@ func TestTheMissingPartOfARangeEndsBeforeItsCachedPages(t *testing.T) {
 			t.Errorf("%+v: it ends at %d", c, end)
 		}
 	}
+}
+
+// noReadAhead makes the kernel read only the pages of f that a call needs.
+func noReadAhead(t *testing.T, f File) {
+	must.OK(t, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM))
 }

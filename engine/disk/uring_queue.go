@@ -24,8 +24,9 @@ type uringQueue struct {
 type uringOp struct {
 	id      uint64
 	fd      int
-	p       []byte // keeps the memory alive while the kernel reads it; nil for a flush
+	p       []byte // keeps the memory alive while the kernel uses it; nil for a flush
 	off     int64
+	read    bool
 	sync    bool
 	dsync   bool
 	retries int // how often the write was submitted again
@@ -60,6 +61,10 @@ func (q *uringQueue) EventFD() int { return q.ring.EventFD() }
 
 func (q *uringQueue) Write(f File, p []byte, off int64, dsync bool, id uint64) error {
 	return q.stage(f, uringOp{id: id, p: p, off: off, dsync: dsync})
+}
+
+func (q *uringQueue) read(f File, p []byte, off int64, id uint64) error {
+	return q.stage(f, uringOp{id: id, p: p, off: off, read: true})
 }
 
 func (q *uringQueue) Fsync(f File, id uint64) error {
@@ -111,10 +116,12 @@ func (q *uringQueue) Submit() error {
 // prepare fills the submission ring from the staged operations.
 func (q *uringQueue) prepare() {
 	for _, slot := range q.staged {
-		op := &q.ops[slot]
-		if op.sync {
+		switch op := &q.ops[slot]; {
+		case op.sync:
 			q.ring.Fdatasync(op.fd, uint32(slot))
-		} else {
+		case op.read:
+			q.ring.Read(op.fd, op.p, op.off, uint32(slot))
+		default:
 			q.ring.Write(op.fd, op.p, op.off, op.dsync, uint32(slot))
 		}
 	}
@@ -141,6 +148,8 @@ func (q *uringQueue) complete(dst []Completion, results []uring.Result) []Comple
 		switch {
 		case r.Res < 0:
 			c.Err = syscall.Errno(-r.Res)
+		case op.read:
+			c.N, c.Err = int(r.Res), shortRead(int(r.Res), len(op.p))
 		case !op.sync:
 			c.N = int(r.Res)
 			c.Err = shortWrite(c.N, len(op.p))
@@ -155,7 +164,7 @@ func (q *uringQueue) complete(dst []Completion, results []uring.Result) []Comple
 // retry submits a write again, for a worker of the kernel that may wait, and reports whether it is in flight.
 func (q *uringQueue) retry(slot uint32) bool {
 	op := &q.ops[slot]
-	if op.sync || op.retries == writeRetries || q.broken != nil {
+	if op.sync || op.read || op.retries == writeRetries || q.broken != nil {
 		return false
 	}
 	op.retries++

@@ -81,10 +81,6 @@ const (
 	CutKeepsSums = false
 	// SwapCutSegment: a move-out replaces a segment that was cut meanwhile.
 	SwapCutSegment = false
-	// CacheCurrentFile: the current kept file is read through the page cache.
-	CacheCurrentFile = false
-	// CacheFileInFlight: the kept file before the current one is read through the page cache while its last writes are under way.
-	CacheFileInFlight = false
 	// HeaderBeforeFlush: a kept file gets its header before the file before it is flushed.
 	HeaderBeforeFlush = false
 	// PunchUnretired: holes are punched in a kept file that the WAL needs.
@@ -93,6 +89,8 @@ const (
 	PunchBeforeCheckpoint = false
 	// PunchCutBatches: the batches that a truncation has removed are punched while a checkpoint has them.
 	PunchCutBatches = false
+	// ReuseHeldSlab: the memory of what was read from kept files is reused while a response has it.
+	ReuseHeldSlab = false
 	// PunchUnderReader: the batches of a deleted segment are punched while a read has them.
 	PunchUnderReader = false
 )

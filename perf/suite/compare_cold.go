@@ -14,8 +14,7 @@ const hostReclaims = 5 * time.Second
 // coldShare is the share of a cold read's bytes that must come from the device.
 const coldShare = 0.9
 
-// makeCold removes all records of a system from the memory. Millrace is restarted for that: it has recent records in its own cache, and
-// the kernel does not evict pages of files that a process has mapped.
+// makeCold removes all records of a system from the memory. Millrace is restarted for that: it has records in its own memory.
 func (c *comparison) makeCold(ctx context.Context, srv *server) error {
 	var restarted process.Group
 	if srv.resume(); srv.millrace() {

@@ -54,7 +54,7 @@ func TestDeniedCallIsNamedOnce(t *testing.T) {
 	c.fillKeptFiles()
 	before := c.keptBytes()
 	c.deleteTopic("goes")
-	c.await("the copying that frees a kept file", func() bool { return c.keptBytes() < before/2 })
+	c.await("the space of the deleted topic", func() bool { return c.keptBytes() < before/2 })
 	log, err := os.ReadFile(c.nodes[0].LogFile)
 	must.OK(t, err)
 	if text := string(log); strings.Count(text, "the system call mincore is denied") != 1 || strings.Contains(text, "log check") {

@@ -2,7 +2,8 @@
 //
 // A response has whole batches, and its first batch may exceed the limits (KIP-74). Records in memory are read on the event
 // loop. For others a worker first brings the file ranges into the page cache, so that sendfile does not wait for the disk.
-// If that is slow, further workers load the next partitions meanwhile (look_ahead.go).
+// If that is slow, further workers load the next partitions meanwhile (look_ahead.go). Batches in kept WAL files are read
+// into memory for all partitions together, before any partition is read (plan.go).
 //
 // The package knows its connection as a Conn and its broker as an Env, so a test can drive it without sockets.
 //

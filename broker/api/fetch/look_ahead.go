@@ -100,7 +100,7 @@ func (r *fetchRequest) readsAfter(turn int) (reads []plannedRead) {
 		if p.may != request.PermissionUnknown || !p.sameTopic(&known.Place) {
 			known = p
 		}
-		if p.settled || r.terms.access.Rules != nil && known.may != request.PermissionGranted {
+		if p.settled || p.planned || r.terms.access.Rules != nil && known.may != request.PermissionGranted {
 			continue
 		}
 		part := p.part

@@ -23,7 +23,12 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	r.downloads.Begin()
 	left, room, total := int(r.h.MaxBytes), r.conn.Room(), 0
 	failed := false
-	var last *visit
+	fullAt := len(r.parts)
+	if mayBlock {
+		var plan replica.ReadPlan
+		defer plan.Release()
+		fullAt = r.plan(&plan, left, room)
+	}
 	ahead := aheadOf{r: r, active: mayBlock}
 	defer ahead.stop()
 	for i := range r.parts {
@@ -31,10 +36,9 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 		if p.settled {
 			continue
 		}
-		if r.terms.access.Rules != nil && last != nil && p.may == request.PermissionUnknown && p.sameTopic(&last.Place) {
-			p.may = last.may
+		if r.inheritPermission(i); i >= fullAt {
+			left = 0
 		}
-		last = p
 		ahead.before(i)
 		n, err := r.readPart(p, min(left, room), total == 0, mayBlock)
 		if errors.Is(err, engine.ErrWouldBlock) {
@@ -49,7 +53,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 		total += n
 		ahead.after(i, n, left)
 		for _, s := range r.spans[p.first:p.last] {
-			if !s.Mapped {
+			if !s.Budgeted {
 				room -= len(s.Mem)
 			}
 		}
@@ -61,6 +65,16 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 	}
 	empty := len(r.parts) == 0 && (r.session == nil || len(r.session.entries) == 0)
 	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.h.MaxWaitMillis <= 0 || empty, false
+}
+
+// inheritPermission gives the partition of a turn the permission of the one before it, if they are in the same topic.
+func (r *fetchRequest) inheritPermission(turn int) {
+	if r.terms.access.Rules == nil || turn == 0 {
+		return
+	}
+	if p, last := r.inTurn(turn), r.inTurn(turn-1); p.may == request.PermissionUnknown && p.sameTopic(&last.Place) {
+		p.may = last.may
+	}
 }
 
 // noteFailure puts the error of a read into p.out. It reports whether the client must act on the result, and so must not wait.
@@ -95,18 +109,12 @@ func isDamage(err error) bool {
 
 // readPart reads one partition into p.out and r.spans. It returns the number of bytes.
 func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int, error) {
-	p.out = wire.FetchResult{Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
+	planned := p.planned
 	p.first, p.last = len(r.spans), len(r.spans)
-	p.more, p.keepsTurn, p.registered = false, false, false
-	if found, err := r.findPart(p, mayBlock); !found {
-		return 0, err
-	}
-	if err := r.checkReplica(p, mayBlock); err != nil {
-		return 0, err
-	}
-	upTo, err := r.readableEnd(p)
+	p.more, p.keepsTurn, p.registered, p.planned = false, false, false, false
+	upTo, err := r.beginPart(p, mayBlock)
 	switch {
-	case err != nil || p.out.PreferredReplica >= 0:
+	case err != nil || p.out.ErrorCode != 0 || p.out.PreferredReplica >= 0:
 		return 0, err
 	case p.offset >= upTo:
 		// Not an error even if the client has read further: a new leader's high watermark may be behind that of the last
@@ -117,7 +125,26 @@ func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int,
 		p.more = true
 		return 0, nil
 	}
-	return r.readRecords(p, engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, MayMap: !r.client.Secure, Verified: true})
+	q := engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, Planned: planned, Verified: true}
+	if planned {
+		q.UpTo = min(upTo, p.plannedEnd)
+	}
+	return r.readRecords(p, q, upTo)
+}
+
+// beginPart sets p.out without records, and returns the offset up to which the client may read. That is 0 if it may not read here.
+func (r *fetchRequest) beginPart(p *visit, mayBlock bool) (upTo int64, err error) {
+	p.out = wire.FetchResult{Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
+	if found, err := r.findPart(p, mayBlock); !found {
+		return 0, err
+	}
+	if err := r.checkReplica(p, mayBlock); err != nil {
+		return 0, err
+	}
+	if upTo, err = r.readableEnd(p); p.out.PreferredReplica >= 0 {
+		return 0, err
+	}
+	return upTo, err
 }
 
 // findPart sets p.part, and reports whether the client may read it. If not, it returns an error or sets the error code in
@@ -186,13 +213,17 @@ func (r *fetchRequest) readableEnd(p *visit) (upTo int64, err error) {
 	return p.out.HighWatermark, nil
 }
 
-// readRecords appends the records of a partition to r.spans. It returns the number of bytes.
-func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) {
+// readRecords appends the records of a partition to r.spans. end is where those end that the client may read. It returns the number
+// of bytes.
+func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest, end int64) (int, error) {
 	spans, found, downloading, err := r.readTiers(p, q)
 	if err != nil || downloading {
 		return 0, err
 	}
-	r.spans, p.last, p.more = spans, len(spans), found.NextOffset < q.UpTo
+	r.spans, p.last, p.more = spans, len(spans), found.NextOffset < end
+	if found.Bytes > 0 { // the first partition with records takes the wait of the plan
+		found.Held, r.held = found.Held+r.held, 0
+	}
 	p.out.RecordBytes, p.found = found.Bytes, found
 	for _, a := range found.Aborted {
 		p.out.Aborted = append(p.out.Aborted, wire.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})

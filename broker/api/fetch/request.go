@@ -58,6 +58,7 @@ type fetchRequest struct {
 	behind    func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
 	charged   waitCharge            // where Handler.waiting counts its partitions
 	counted   int64                 // how many it counts
+	held      time.Duration         // for which its plan has waited in favour of commits
 	pause     time.Duration         // for which the connection reads nothing after the response
 }
 
@@ -77,12 +78,14 @@ type visit struct {
 	found      replica.Records // describes the spans, if out has records
 	seen       replica.ReadState
 	download   remote.Asked
-	more       bool // it has records for the client that the response lacks
-	keepsTurn  bool // other partitions have taken the room for some of them
-	inSyncHave bool // see replica.Partition.InSyncHave; set only for a client with a rack
-	settled    bool // out is valid until the entry is marked; see settles
-	registered bool // the partition marks the entry at its first change after seen
-	skip       bool // unchanged, so an incremental response omits it
+	plannedEnd int64 // where its read must end, if planned is set
+	planned    bool  // the worker has loaded its batches from kept WAL files, and not read it yet
+	more       bool  // it has records for the client that the response lacks
+	keepsTurn  bool  // other partitions have taken the room for some of them
+	inSyncHave bool  // see replica.Partition.InSyncHave; set only for a client with a rack
+	settled    bool  // out is valid until the entry is marked; see settles
+	registered bool  // the partition marks the entry at its first change after seen
+	skip       bool  // unchanged, so an incremental response omits it
 }
 
 // try reads the available records on the loop, and responds or waits.
@@ -158,7 +161,7 @@ func (r *fetchRequest) recycle() {
 	r.handler, r.env, r.client, r.conn, r.payer, r.session, r.marks = nil, nil, nil, nil, nil, nil, nil
 	r.meter, r.terms, r.readWith, r.named = nil, terms{}, terms{}, wire.FetchPartition{}
 	r.full, r.partial, r.expired, r.ready = false, false, false, false
-	r.sid, r.start, r.front, r.misses, r.pause = 0, 0, 0, 0, 0
+	r.sid, r.start, r.front, r.misses, r.held, r.pause = 0, 0, 0, 0, 0, 0
 	r.downloads.Reset()
 	r.parts, r.lag = parts[:0], view.CatchUp{}
 	if pooled {

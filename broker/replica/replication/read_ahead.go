@@ -8,7 +8,7 @@ import (
 )
 
 // A catch-up connection reads one run at a time. So that it does not wait for the disk each time, other goroutines read
-// the records that it will send next, and discard them: they only fill the page cache. Nothing that is sent depends on
+// the records that it will send next, and discard them: they only bring them into memory. Nothing that is sent depends on
 // them.
 const (
 	aheadReads  = 16      // in flight for one lane

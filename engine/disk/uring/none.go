@@ -28,6 +28,9 @@ func (*Ring) WriteOnWorker(int, []byte, int64, bool, uint32) { panic(noRing) }
 // Write is never called.
 func (*Ring) Write(int, []byte, int64, bool, uint32) { panic(noRing) }
 
+// Read is never called.
+func (*Ring) Read(int, []byte, int64, uint32) { panic(noRing) }
+
 // Fdatasync is never called.
 func (*Ring) Fdatasync(int, uint32) { panic(noRing) }
 

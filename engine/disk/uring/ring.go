@@ -149,6 +149,13 @@ func (r *Ring) write(fd int, p []byte, off int64, dsync bool, slot uint32) *giou
 	return e
 }
 
+// Read prepares a read into p. The caller keeps p alive until its result.
+func (r *Ring) Read(fd int, p []byte, off int64, slot uint32) {
+	e := r.entry()
+	e.PrepareRead(fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uint32(len(p)), uint64(off))
+	e.UserData = uint64(slot)
+}
+
 // Fdatasync prepares a flush of fd's data.
 func (r *Ring) Fdatasync(fd int, slot uint32) {
 	e := r.entry()

@@ -13,7 +13,7 @@ import (
 
 // A read with Request.Verified checks each batch while it brings it into the page cache, from where sendfile then takes it. A segment
 // remembers what was verified, so that many consumers pay once. That holds only while the pages stay in the cache (watched.go), and for a
-// short time, because another program may have loaded them again.
+// short time, because another program may have loaded them again. A segment with stubs remembers nothing.
 
 const (
 	// verifiedKept is how long a verified range is trusted.
@@ -57,7 +57,7 @@ func (g *Segment) verifiedUntil(offset int64) int64 {
 func (r *Reader) noteChecked(item *format.Item, f *openFile, pos int64) {
 	end := pos + int64(item.Size())
 	switch n := len(r.checked); {
-	case f == nil || f.key.direct || f.Fd() == disk.NoFD:
+	case f == nil || f.Fd() == disk.NoFD:
 		r.cachedBelow = min(r.cachedBelow, item.BaseOffset)
 	case n > 0 && r.checked[n-1].file == f.key && r.checked[n-1].to == pos:
 		r.checked[n-1].to = end
@@ -68,7 +68,7 @@ func (r *Reader) noteChecked(item *format.Item, f *openFile, pos int64) {
 
 // noteVerified remembers that the batches with the offsets [from, to) are intact, as far as the next reader will get the very same pages.
 func (r *Reader) noteVerified(from, to int64) {
-	if to = min(to, r.cachedBelow); to <= from || len(r.checked) == 0 {
+	if to = min(to, r.cachedBelow); to <= from || len(r.checked) == 0 || r.kept.First != 0 {
 		return
 	}
 	store := r.g.list.store
@@ -137,12 +137,7 @@ func (r *Reader) lookAt(q *Request) bool {
 		return false
 	}
 	r.lookAround(pos, pos+max(first.Bytes(), int64(min(q.MaxBytes, residentMax))))
-	if r.kept.First == 0 {
-		return true
-	}
-	x := keptRead{r: r, k: r.g.list.kept}
-	defer x.close()
-	return x.collect(pos, q) == nil
+	return true
 }
 
 // checksum verifies the batch that lies in the segment at pos, if the Reader verifies. It reads through the window, which has short
@@ -167,35 +162,6 @@ func (r *Reader) checksum(item *format.Item, pos int64) error {
 		r.noteChecked(item, r.file, pos)
 	} else {
 		r.noteChecked(item, nil, pos)
-	}
-	return nil
-}
-
-// verifyMemory verifies the batch of a stub, if the Reader verifies.
-func (x *keptRead) verifyMemory(f *keptOpen, item *format.Item, b []byte) error {
-	if x.r.verifies && item.Verify(b) != nil {
-		return x.r.g.keptDamage(f.Name(), item, batch.ErrCRC.Error())
-	}
-	return nil
-}
-
-// verifyFile is verifyMemory for a batch that stays in its kept file, whose header has been compared with the stub.
-func (x *keptRead) verifyFile(f *keptOpen, item *format.Item) error {
-	if !x.r.verifies {
-		return nil
-	}
-	window := windows.Get().(*[]byte)
-	defer windows.Put(window)
-	sum := uint32(0)
-	for at, end := item.Kept.Pos+batch.ChecksumFrom, item.Kept.Pos+int64(item.Size()); at < end; at += windowBytes {
-		b := (*window)[:min(windowBytes, end-at)]
-		if err := format.ReadFull(f, b, at); err != nil {
-			return x.r.g.checkBatch(f, item, nil, err)
-		}
-		sum = crc32.Update(sum, castagnoli, b)
-	}
-	if sum != item.CRC {
-		return x.r.g.keptDamage(f.Name(), item, batch.ErrCRC.Error())
 	}
 	return nil
 }

@@ -11,36 +11,33 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/engine/batch"
-	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/internal/testkit/must"
 )
 
 // storedAs has the ways in which a read gets the bytes of 8 batches of list 0.
 var storedAs = map[string]struct {
-	size         int
-	kept, mapped bool
+	size int
+	kept bool
 }{
 	"short batches in the segment": {size: 2 << 10},
 	"long batches in the segment":  {size: 100 << 10},
-	"gathered kept batches":        {size: 16 << 10, kept: true},
-	"mapped kept batches":          {size: 16 << 10, kept: true, mapped: true},
+	"short kept batches":           {size: 16 << 10, kept: true},
 	"long kept batches":            {size: 100 << 10, kept: true},
 }
 
 // verifying is a rig whose third batch can be damaged.
 type verifying struct {
 	*rig
-	now    time.Time
-	mapped bool
-	path   string
-	pos    int64
+	now  time.Time
+	path string
+	pos  int64
 }
 
-func newVerifying(t *testing.T, size int, kept, mapped bool) *verifying {
-	v := &verifying{now: time.Now(), mapped: mapped}
+func newVerifying(t *testing.T, size int, kept bool) *verifying {
+	v := &verifying{now: time.Now()}
 	v.rig = newRig(t, 2, func(o *Options) {
-		o.Memory, o.Now = NewReadMemory(1<<20, 2*disk.HugePage), func() time.Time { return v.now }
+		o.Memory, o.Now = newMemory(slabBytesMax, 0, nil), func() time.Time { return v.now }
 	})
 	if !kept {
 		for range 8 {
@@ -49,7 +46,7 @@ func newVerifying(t *testing.T, size int, kept, mapped bool) *verifying {
 		v.path, v.pos = v.lists[0].Active().Path(), int64(len(v.want[0][0])+len(v.want[0][1]))
 		return v
 	}
-	v.keepWhole(16, size)
+	v.keep(16, size)
 	at := v.lists[0].Active().keptPlace(2)
 	v.path, v.pos = v.kept.Path(at.File), at.Pos
 	return v
@@ -63,7 +60,7 @@ func (v *verifying) flip(at int, evict bool) (evicted bool) {
 	if !evict {
 		return false
 	}
-	v.store.o.Memory.unmap(func(*mapping) bool { return true })
+	v.store.o.Memory.free(func(*slab) bool { return true })
 	must.OK(v.t, errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)))
 	return !v.cached(v.pos + int64(at))
 }
@@ -82,10 +79,7 @@ func (v *verifying) cached(pos int64) bool {
 }
 
 func (v *verifying) readVerified(offset int64) ([]Span, Result, error) {
-	if v.mapped {
-		v.kept.reads.dense(99, 1, []keptOpen{{number: 1}}, v.now)
-	}
-	return v.lists[0].Read(&Request{Offset: offset, UpTo: math.MaxInt64, MaxBytes: 1 << 20, MayBlock: true, MayMap: v.mapped, Verified: true}, math.MaxInt64, nil)
+	return v.lists[0].Read(&Request{Offset: offset, UpTo: math.MaxInt64, MaxBytes: 1 << 20, MayBlock: true, Verified: true}, math.MaxInt64, nil)
 }
 
 // wantDamage checks that reads get the batches on both sides of the third one, and an error in it.
@@ -109,7 +103,7 @@ func TestVerifiedReadSendsNoDamagedByte(t *testing.T) {
 	for name, c := range storedAs {
 		for field, at := range map[string]int{"base offset": 6, "length": 10, "attributes": 22, "value": c.size} {
 			t.Run(name+", "+field, func(t *testing.T) {
-				v := newVerifying(t, c.size, c.kept, c.mapped)
+				v := newVerifying(t, c.size, c.kept)
 				v.flip(at, false)
 				v.wantDamage(0)
 			})
@@ -120,18 +114,21 @@ func TestVerifiedReadSendsNoDamagedByte(t *testing.T) {
 // TestVerifiedRangesAreTrustedForAWhile damages the page cache, which shows whether a read looks at the bytes.
 func TestVerifiedRangesAreTrustedForAWhile(t *testing.T) {
 	for name, c := range storedAs {
+		if c.kept {
+			continue // see TestReadersShareWhatWasRead
+		}
 		t.Run(name, func(t *testing.T) {
-			v := newVerifying(t, c.size, c.kept, c.mapped)
+			v := newVerifying(t, c.size, c.kept)
 			spans, _, err := v.readVerified(0)
 			must.OK(t, err)
-			if c.mapped != spans[0].Mapped || c.size > shortBelow && spans[0].Mem != nil {
-				t.Errorf("the first span is mapped: %t, and in memory: %t", spans[0].Mapped, spans[0].Mem != nil)
+			if spans[0].Mem != nil {
+				t.Error("the first span is no range of the segment")
 			}
 			v.wantBatches(spans, 0, 0, 8)
 			v.flip(c.size, false)
 			spans, read, err := v.readVerified(1)
 			trusted := int64(8)
-			for left := v.lists[0].Active().Info().Length - v.lists[0].written; !c.kept && left > 0; left -= int64(c.size) {
+			for left := v.lists[0].Active().Info().Length - v.lists[0].written; left > 0; left -= int64(c.size) {
 				trusted-- // it reaches into the tail block, and will come from the disk later
 			}
 			if ReleaseSpans(spans); err != nil || read.NextOffset != trusted {
@@ -164,9 +161,9 @@ var reloads = map[string]func(v *verifying){
 	"a search by time": func(v *verifying) {
 		_, _ = v.lists[0].Active().FirstBatch(0, func(h *batch.Header) bool { return h.BaseOffset == 2 }) // it meets the damage
 	},
-	"the read-ahead for another log": func(v *verifying) {
-		v.now = v.now.Add(2 * residentKept)
-		loadKeptPage(blockKey{fileKey{kept: v.kept, number: 1}, 0}, nil)
+	"a consumer of another log": func(v *verifying) {
+		spans, _, _ := v.lists[1].Read(&Request{UpTo: 8, MaxBytes: 1 << 20, MayBlock: true, Verified: true}, math.MaxInt64, nil) // it may have no batch
+		ReleaseSpans(spans)
 	},
 }
 
@@ -174,7 +171,7 @@ func TestEvictedPagesAreVerifiedAgain(t *testing.T) {
 	for name, c := range storedAs {
 		for reader, reload := range reloads {
 			t.Run(name+", loaded by "+reader, func(t *testing.T) {
-				v := newVerifying(t, c.size, c.kept, c.mapped)
+				v := newVerifying(t, c.size, c.kept)
 				spans, _, err := v.readVerified(1)
 				must.OK(t, err)
 				v.wantBatches(spans, 0, 1, 7)
@@ -195,7 +192,7 @@ func TestALaterBatchThatIsEvictedIsVerifiedAgain(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			v := newVerifying(t, c.size, c.kept, c.mapped)
+			v := newVerifying(t, c.size, c.kept)
 			spans, _, err := v.readVerified(0)
 			must.OK(t, err)
 			v.wantBatches(spans, 0, 0, 8)

@@ -1,7 +1,7 @@
 // Package segments keeps the stable state of logs: their segment files and indexes, as of one record of the WAL. It knows
 // nothing of the WAL, the ring or the head of a log.
 //
-//	Store        one for each data directory: descriptors, indexes and read buffers
+//	Store        one for each data directory: descriptors, indexes, and the loaders that read kept files into a ReadMemory
 //	  KeptFiles  one for each WAL: reads the kept files that stubs point into
 //	    List     one for each log: its segments, oldest first
 //
@@ -22,8 +22,9 @@
 //	Segment.loading     one loader of an index
 //	  indexCache.mu     then List.mu
 //	watchedPages.mu     then List.mu
-//	fileCache.mu, Pins.mu, keptReads.mu, pageQueue.mu, recentSegments.mu, mappings.mu    inner to all; not held during I/O
+//	fileCache.mu, Pins.mu, ReadMemory.mu, loader.mu, pageQueue.mu, recentSegments.mu    inner to all; not held during I/O
 //	Store.foldersMu     held during I/O, nothing inside
 //
-// Only Flush.Sync and the read-ahead of real files (read_ahead.go) start goroutines. Methods that take no write lock are safe for concurrent use.
+// Only Flush.Sync and the reads of real files (read_ahead.go, loader.go, kept_plan.go) start goroutines.
+// Methods that take no write lock are safe for concurrent use.
 package segments

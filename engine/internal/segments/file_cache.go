@@ -24,9 +24,8 @@ type fileCache struct {
 
 type fileKey struct {
 	g      *Segment // nil for a kept file
-	kept   *KeptFiles
-	number uint64 // of the kept file
-	direct bool
+	direct bool     // of a segment
+	keptKey
 }
 
 // openFile is one use-counted descriptor.
@@ -50,18 +49,9 @@ func (c *fileCache) acquire(g *Segment, write, create bool) (*openFile, error) {
 	return c.get(fileKey{g: g, direct: write}, func() (disk.File, error) { return c.open(g.Path(), write, create) })
 }
 
-// acquireKept opens a kept file for reading, through the page cache or directly. The caller calls Release once.
-func (c *fileCache) acquireKept(k *KeptFiles, number uint64, cached bool) (*openFile, error) {
-	return c.get(fileKey{kept: k, number: number, direct: !cached}, func() (disk.File, error) {
-		if !cached {
-			return c.direct(k.Path(number), os.O_RDONLY)
-		}
-		f, err := c.fs.OpenFile(k.Path(number), os.O_RDONLY, 0)
-		if err == nil {
-			disk.NoReadAhead(f)
-		}
-		return f, err
-	})
+// acquireKept opens a kept file for direct reads. The caller calls Release once.
+func (c *fileCache) acquireKept(file keptKey) (*openFile, error) {
+	return c.get(fileKey{keptKey: file}, func() (disk.File, error) { return c.direct(file.kept.Path(file.number), os.O_RDONLY) })
 }
 
 // get returns the descriptor of key, and calls open if the cache has none.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"time"
 
 	"millrace/engine/disk"
 	"millrace/engine/format"
@@ -21,57 +20,8 @@ func (r *rig) read(list int, offset int64, maxBytes int) ([]Span, Result) {
 	return spans, found
 }
 
-func TestShortRangesAreGatheredAndLongOnesAreNot(t *testing.T) {
-	for name, c := range map[string]struct {
-		lists, size, spans int
-		gathered           bool
-	}{
-		"scattered short batches":    {4, 16 << 10, 1, true},
-		"scattered long batches":     {4, 64 << 10, 8, false},
-		"neighbouring short batches": {1, 16 << 10, 1, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			memory := NewReadMemory(1<<20, 0)
-			r := newRig(t, c.lists, func(o *Options) { o.Memory = memory })
-			r.keep(8*c.lists, c.size)
-			spans, _ := r.read(0, 0, 1<<20)
-			if len(spans) != c.spans || spans[0].Budgeted != c.gathered || (spans[0].Mem != nil) != c.gathered {
-				t.Errorf("%d spans, and the first is gathered: %v", len(spans), spans[0].Budgeted)
-			}
-			if r.wantBatches(spans, 0, 0, 8); memory.buffers.used.Load() != 0 {
-				t.Errorf("%d bytes stay in use", memory.buffers.used.Load())
-			}
-		})
-	}
-}
-
-func TestSlowConsumersHoldNoMoreThanTheBuffers(t *testing.T) {
-	const limit = 1 << 20
-	memory := NewReadMemory(limit, 0)
-	r := newRig(t, 2, func(o *Options) { o.Memory = memory })
-	r.keep(16, 16<<10)
-	var held [][]Span
-	bytes := 0
-	for range 1000 {
-		spans, _ := r.read(0, 0, 1<<20)
-		for _, s := range spans {
-			bytes += cap(s.Mem)
-		}
-		held = append(held, spans)
-	}
-	if bytes == 0 || bytes > limit || memory.buffers.used.Load() > limit {
-		t.Errorf("the reads hold %d bytes, and %d are counted", bytes, memory.buffers.used.Load())
-	}
-	for _, spans := range held {
-		r.wantBatches(spans, 0, 0, 8)
-	}
-	if memory.buffers.used.Load() != 0 {
-		t.Errorf("%d bytes stay in use", memory.buffers.used.Load())
-	}
-}
-
-func TestAGatheredReadEndsBeforeABatchThatDiffersFromItsStub(t *testing.T) {
-	memory := NewReadMemory(1<<20, 0)
+func TestAReadEndsBeforeABatchThatDiffersFromItsStub(t *testing.T) {
+	memory := newMemory(slabBytesMax, 0, nil)
 	r := newRig(t, 2, func(o *Options) { o.Memory = memory })
 	r.keep(8, 16<<10)
 	var third format.KeptPlace
@@ -86,53 +36,19 @@ func TestAGatheredReadEndsBeforeABatchThatDiffersFromItsStub(t *testing.T) {
 	spans, found := r.read(0, 0, 1<<20)
 	r.wantBatches(spans, 0, 0, 2)
 	_, _, err := r.lists[0].Read(&Request{Offset: found.NextOffset, UpTo: math.MaxInt64, MaxBytes: 1 << 20, MayBlock: true}, math.MaxInt64, nil)
-	if _, damaged := errors.AsType[*format.CorruptionError](err); !damaged || memory.buffers.used.Load() != 0 {
-		t.Errorf("the next read ends with %v, and %d bytes stay in use", err, memory.buffers.used.Load())
+	r.store.Close() // it waits for the loaders
+	if _, damaged := errors.AsType[*format.CorruptionError](err); !damaged || memory.pinned.Load() != 0 {
+		t.Errorf("the next read ends with %v, and %d bytes stay in use", err, memory.pinned.Load())
 	}
 }
 
-// readMapped reads all of a list that has most of its files, so that the read is dense.
-func (r *rig) readMapped(offset int64) ([]Span, error) {
-	r.kept.reads.dense(99, 1, []keptOpen{{number: 1}, {number: 2}, {number: 3}}, time.Now())
-	spans, _, err := r.lists[0].Read(&Request{Offset: offset, UpTo: math.MaxInt64, MaxBytes: 1 << 20, MayBlock: true, MayMap: true}, math.MaxInt64, nil)
-	return spans, err
-}
-
-// keepWhole is keep for a file that ends with a whole huge page.
-func (r *rig) keepWhole(batches, size int) {
-	r.keep(batches, size)
-	must.OK(r.t, os.Truncate(r.kept.Path(r.files), disk.HugePage))
-}
-
-func TestMappedFilesStayWithinTheirLimit(t *testing.T) {
-	memory := NewReadMemory(1<<20, 2*disk.HugePage)
-	r := newRig(t, 2, func(o *Options) { o.Memory = memory })
-	for range 3 {
-		r.keepWhole(8, 16<<10)
-	}
-	spans := must.Get(r.readMapped(0))
-	if len(spans) != 9 || !spans[7].Mapped || spans[8].Mapped || !spans[8].Budgeted {
-		t.Fatalf("%d spans: two files should be mapped, and the third gathered", len(spans))
-	}
-	r.kept.Forget(1)
-	r.drop(1)
-	r.wantBatches(spans, 0, 0, 12)
-	spans = must.Get(r.readMapped(8))
-	if r.wantBatches(slices.Clone(spans), 0, 8, 4); !spans[0].Mapped {
-		t.Error("the third file is not mapped when there is room")
-	}
-	if r.store.Close(); memory.mappings.bytes != 0 || r.lists[0].Active().users.Load() != 0 {
-		t.Errorf("%d bytes stay mapped, and the segment has %d users", memory.mappings.bytes, r.lists[0].Active().users.Load())
-	}
-}
-
-func TestAMappedFileThatIsShortenedIsDamage(t *testing.T) {
-	r := newRig(t, 2, func(o *Options) { o.Memory = NewReadMemory(1<<20, 64<<20) })
-	r.keepWhole(16, 20_000)
-	r.wantBatches(must.Get(r.readMapped(0)), 0, 0, 8)
+func TestAFileThatIsShortenedIsDamage(t *testing.T) {
+	r := newRig(t, 2, nil)
+	r.keep(16, 20_000)
 	must.OK(t, os.Truncate(r.kept.Path(1), 128<<10))
-	r.wantBatches(must.Get(r.readMapped(0)), 0, 0, 3)
-	_, err := r.readMapped(4)
+	spans, _ := r.read(0, 0, 1<<20)
+	r.wantBatches(spans, 0, 0, 3)
+	_, _, err := r.lists[0].Read(&Request{Offset: 4, UpTo: math.MaxInt64, MaxBytes: 1 << 20, MayBlock: true}, math.MaxInt64, nil)
 	if _, damaged := errors.AsType[*format.CorruptionError](err); !damaged {
 		t.Errorf("the read ends with %v", err)
 	}
@@ -151,13 +67,16 @@ func (r *rig) dead() []disk.Range {
 	return must.Get(r.pins.Needed(func() error { return nil })).Dead(1, must.Get(os.Stat(r.kept.Path(1))).Size())
 }
 
-// deadUnderAReader returns what is dead while a consumer has not yet been sent the batches of a log that is deleted, and afterwards.
+// deadUnderAReader returns what is dead while a Reader has a segment of a log that is deleted, and afterwards.
 func deadUnderAReader(t *testing.T) (during, after []disk.Range) {
 	r := newRig(t, 2, nil)
 	r.keep(8, 64<<10)
-	spans, _ := r.read(0, 0, 1<<20)
+	reader := must.Get(r.lists[0].Active().Open())
 	r.drop(0)
 	during = r.dead()
+	spans, _, _, err := reader.readStubs(nil, 0, &Request{UpTo: math.MaxInt64, MaxBytes: 1 << 20}, false)
+	must.OK(t, err)
+	reader.Close()
 	r.wantBatches(spans, 0, 0, 4)
 	return during, r.dead()
 }

@@ -49,7 +49,7 @@ func (p *Pins) TakeAsked() (upTo uint64) {
 	return upTo
 }
 
-// stillRead returns the segments without pins that a Reader or a span still uses. Such a segment is gone, and gets no new users.
+// stillRead returns the segments without pins that a Reader still uses. Such a segment is gone, and gets no new users.
 func (p *Pins) stillRead() []*Segment {
 	p.mu.Lock()
 	defer p.mu.Unlock()

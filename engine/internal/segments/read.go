@@ -19,11 +19,10 @@ type Request struct {
 	MinOne   bool // return the first batch even if it is larger than MaxBytes
 	// MayBlock allows file reads. Without it the result is ErrWouldBlock when a file is needed.
 	MayBlock bool
-	// MayMap allows spans that are parts of mapped files. The caller must only pass them to system calls, because reading a page
-	// that the disk cannot deliver would end the process.
-	MayMap bool
-	// Prefetch marks a read that only fills the page cache: its spans are released unread.
+	// Prefetch marks a read that only brings batches into memory for a later one: its spans are released unread.
 	Prefetch bool
+	// Planned marks a read for which KeptFiles.Load has loaded the batches, and reads ahead.
+	Planned bool
 	// Checked judges the offsets, the length and the leader epoch of every batch, which a reader that stores or replays them must ask for. The
 	// checksums are left to that reader.
 	Checked bool
@@ -57,7 +56,7 @@ const (
 	residentMax = 4 << 20
 )
 
-// Read appends the spans of whole batches from one segment: ranges of its file and of kept files, and memory. A truncation that the
+// Read appends the spans of whole batches from one segment: ranges of its file, and memory. A truncation that the
 // List does not have yet has removed the batches from limit on. Read returns fs.ErrNotExist if the segment has changed meanwhile.
 // It ends before damage that it notices, and fails with a CorruptionError if the first batch is damaged. The write lock must not be held.
 func (l *List) Read(q *Request, limit int64, dst []Span) ([]Span, Result, error) {
@@ -179,6 +178,7 @@ func (l *List) Corrupt(offset int64, reason error) error {
 	if g := l.Locate(offset).Segment; g != nil {
 		e.File = g.Path()
 		if at := g.keptPlace(offset); at.File != 0 {
+			l.store.o.Memory.forget(keptKey{l.kept, at.File}) // the next read asks the device again
 			e.File, e.Pos, e.Reason = l.kept.Path(at.File), at.Pos, fmt.Sprintf("the batch of %s at offset %d: %v", l, offset, reason)
 		}
 	}

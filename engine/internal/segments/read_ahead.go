@@ -22,7 +22,7 @@ const (
 	pagesInFlight = 4
 	// pagesQueuedMax bounds a queue. Further pages are left to the reads.
 	pagesQueuedMax = 4096
-	// unclaimedMax bounds the pages of segments that are loaded and wait for their reads. Without it a consumer of thousands of
+	// unclaimedMax bounds the pages that are loaded and wait for their reads. Without it a consumer of thousands of
 	// partitions would make a small page cache evict them first.
 	unclaimedMax = 32
 	// unclaimedKept is how long such a page counts, because its consumer may be gone.
@@ -39,9 +39,8 @@ type expectedPage struct {
 
 // pageQueue loads expected pages. It has goroutines only while there are any. It is safe for concurrent use.
 type pageQueue struct {
-	load  func(key blockKey, held *time.Duration) // leaves errors to the read that needs the page
-	now   func() time.Time
-	limit int // of the pages that are loading or unclaimed; 0: a page is forgotten once it is loaded
+	load func(key blockKey, held *time.Duration) // leaves errors to the read that needs the page
+	now  func() time.Time
 
 	mu        sync.Mutex
 	pages     map[blockKey]*expectedPage
@@ -52,8 +51,8 @@ type pageQueue struct {
 	loaders   sync.WaitGroup
 }
 
-func newPageQueue(load func(blockKey, *time.Duration), now func() time.Time, limit int) *pageQueue {
-	return &pageQueue{load: load, now: now, limit: limit, pages: make(map[blockKey]*expectedPage)}
+func newPageQueue(load func(blockKey, *time.Duration), now func() time.Time) *pageQueue {
+	return &pageQueue{load: load, now: now, pages: make(map[blockKey]*expectedPage)}
 }
 
 // expect queues pages that are not known yet. It never blocks.
@@ -111,7 +110,7 @@ func (q *pageQueue) next() *expectedPage {
 	for len(q.unclaimed) > 0 && q.now().Sub(q.unclaimed[0].at).Abs() > unclaimedKept {
 		q.forget(q.unclaimed[0])
 	}
-	for len(q.queued) > 0 && !q.closed && q.loading < pagesInFlight && (q.limit == 0 || q.loading+len(q.unclaimed) < q.limit) {
+	for len(q.queued) > 0 && !q.closed && q.loading < pagesInFlight && q.loading+len(q.unclaimed) < unclaimedMax {
 		p := q.queued[0]
 		if q.queued[0], q.queued = nil, q.queued[1:]; q.pages[p.key] == p {
 			p.loaded = make(chan struct{})
@@ -130,11 +129,7 @@ func (q *pageQueue) run(p *expectedPage) {
 		q.mu.Lock()
 		p.held, p.at = held, q.now()
 		close(p.loaded)
-		if q.loading--; q.limit == 0 {
-			q.forget(p)
-		} else {
-			q.unclaimed = append(q.unclaimed, p)
-		}
+		q.loading, q.unclaimed = q.loading-1, append(q.unclaimed, p)
 		p = q.next()
 		q.mu.Unlock()
 	}
@@ -205,7 +200,7 @@ func (r *Reader) expectPages(from, to int64) {
 	s.segmentPages.expect(keys...)
 }
 
-// loadSegmentPage is pageQueue.load for segments.
+// loadSegmentPage is pageQueue.load.
 func (s *Store) loadSegmentPage(key blockKey, held *time.Duration) {
 	r, err := key.file.g.Open()
 	if err != nil {

@@ -2,7 +2,6 @@ package segments
 
 import (
 	"math"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,18 +19,18 @@ func pagesAt(from, to int64) (keys []blockKey) {
 }
 
 // slowPages returns a queue whose pages take 10 ms, half of them at the gate, and a channel with those that were begun.
-func slowPages(limit int) (*pageQueue, chan blockKey) {
+func slowPages() (*pageQueue, chan blockKey) {
 	begun := make(chan blockKey, 1000)
 	return newPageQueue(func(key blockKey, held *time.Duration) {
 		begun <- key
 		time.Sleep(10 * time.Millisecond)
 		*held += 5 * time.Millisecond
-	}, time.Now, limit), begun
+	}, time.Now), begun
 }
 
 func TestPagesAreLoadedSideBySideAndOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, begun := slowPages(0)
+		q, begun := slowPages()
 		keys, began := pagesAt(0, 2*pagesInFlight+1), time.Now()
 		q.expect(keys...)
 		q.expect(keys...)
@@ -42,6 +41,9 @@ func TestPagesAreLoadedSideBySideAndOnce(t *testing.T) {
 			t.Errorf("the claim of a loading page has waited for %v, and for %v at the gate", time.Since(began), held)
 		}
 		q.loaders.Wait()
+		for _, key := range keys {
+			q.claim(key)
+		}
 		if len(begun) != 2*pagesInFlight || time.Since(began) != 20*time.Millisecond || len(q.pages) > 0 {
 			t.Errorf("%d pages took %v, and %d are left", len(begun), time.Since(began), len(q.pages))
 		}
@@ -50,7 +52,7 @@ func TestPagesAreLoadedSideBySideAndOnce(t *testing.T) {
 
 func TestUnclaimedPagesHoldUpFurtherOnesForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, begun := slowPages(6)
+		q, begun := slowPages()
 		want := func(n int, when string) {
 			if q.loaders.Wait(); len(begun) != n {
 				t.Errorf("%s, %d pages are loaded, want %d", when, len(begun), n)
@@ -58,15 +60,15 @@ func TestUnclaimedPagesHoldUpFurtherOnesForAWhile(t *testing.T) {
 		}
 		keys := pagesAt(0, 100)
 		q.expect(keys...)
-		want(6, "without a claim")
+		want(unclaimedMax, "without a claim")
 		q.claim(keys[0])
-		want(7, "after one claim")
+		want(unclaimedMax+1, "after one claim")
 		time.Sleep(2 * unclaimedKept)
 		q.expect()
-		want(13, "after the consumer has left")
+		want(2*unclaimedMax+1, "after the consumer has left")
 		q.close()
-		q.claim(keys[12])
-		want(13, "after close")
+		q.claim(keys[2*unclaimedMax])
+		want(2*unclaimedMax+1, "after close")
 	})
 }
 
@@ -113,20 +115,5 @@ func TestTheReadAheadGrowsWhileOneSegmentIsRead(t *testing.T) {
 	}
 	if got := r.residentPages(path, 7); len(got) != 7 {
 		t.Errorf("after 5 MiB the pages %v are resident", got)
-	}
-}
-
-func TestADenseReadLoadsAFileAheadUpToItsLastByte(t *testing.T) {
-	now := time.Now()
-	r := newRig(t, 1, func(o *Options) { o.Now = func() time.Time { return now } })
-	r.keep(100, 64<<10)
-	r.keep(100, 64<<10)
-	r.consume(0)
-	r.store.keptPages.loaders.Wait()
-	for file, want := range map[uint64][]int64{1: {0, 1, 2, 3}, 2: {0}} {
-		got := slices.DeleteFunc([]int64{0, 1, 2, 3}, func(page int64) bool { return !r.kept.isResident(file, page*disk.HugePage) })
-		if !slices.Equal(got, want) {
-			t.Errorf("the pages %v of file %d are loaded, want %v", got, file, want)
-		}
 	}
 }

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"encoding/binary"
 	"errors"
 	"io"
 	"io/fs"
@@ -17,21 +18,22 @@ import (
 // Reader reads the logical bytes of one segment: file and, for the active one, tail block. It is a snapshot
 // without later appends.
 type Reader struct {
-	g     *Segment
-	x     *format.SegmentIndex // may be nil. Lookups take List.mu, because the index of an active segment grows
-	size  int64
-	disk  int64 // bytes that are in the file
-	tail  []byte
-	next  int64
-	kept  format.KeptRange
-	cut   bool
-	file  *openFile
-	buf   []byte // a window of the segment
-	at    int64
-	owned *[]byte
-	lane  gate.Lane // that of background work, unless readsFor has chosen another
-	held  time.Duration
-	ahead int // size of the next window
+	g      *Segment
+	x      *format.SegmentIndex // may be nil. Lookups take List.mu, because the index of an active segment grows
+	size   int64
+	disk   int64 // bytes that are in the file
+	tail   []byte
+	next   int64
+	kept   format.KeptRange
+	cut    bool
+	file   *openFile
+	buf    []byte // a window of the segment
+	at     int64
+	owned  *[]byte
+	lane   gate.Lane // that of background work, unless readsFor has chosen another
+	loader *loader   // of the same lane
+	held   time.Duration
+	ahead  int // size of the next window
 
 	verifies    bool        // see checked.go
 	checked     []fileRange // what it has verified
@@ -66,6 +68,7 @@ func (g *Segment) snapshot() (*Reader, error) {
 		return nil, fs.ErrNotExist
 	}
 	r := &Reader{g: g, size: g.size, disk: g.size, next: g.next, kept: g.kept, cut: g.cut, last: g.base, lane: l.store.o.Gate.Lane(gate.Copy)}
+	r.loader = &l.store.copies
 	r.judge = format.Judge{Segment: (*windowed)(r), Seed: l.seed, Size: g.size, Next: g.next, Start: l.start}
 	if !g.sealed {
 		r.disk, r.tail = l.written, l.tail
@@ -258,12 +261,14 @@ func (r *Reader) lookupPosition(position int64) (at, pos int64) {
 func (r *Reader) readsFor(q *Request) {
 	if !q.Background {
 		r.lane = r.g.list.store.o.Gate.Lane(gate.Fetch).Counting(&r.held)
+		r.loader = &r.g.list.store.fetches
 	}
 }
 
 // find returns the position of the batch that contains offset, or of the first one after it.
 func (r *Reader) find(offset int64) (pos int64, h format.Item, err error) {
 	_, pos = r.lookup(offset)
+	pos = r.skipStubs(pos, offset)
 	for before := (format.Item{}); pos < r.size; before, pos = h, pos+h.Bytes() {
 		if h, err = r.item(pos); err != nil {
 			return pos, h, err
@@ -277,6 +282,19 @@ func (r *Reader) find(offset int64) (pos int64, h format.Item, err error) {
 		}
 	}
 	return pos, h, io.EOF
+}
+
+// skipStubs returns the last of the stubs in a row from pos on that begins at or below an offset, or pos. It does not verify them: a
+// wrong offset makes it stop early, or at the damaged stub.
+func (r *Reader) skipStubs(pos, offset int64) int64 {
+	for next := pos; r.kept.First != 0 && next+format.StubBytes <= r.size; next += format.StubBytes {
+		b, err := r.window(next, format.StubBytes)
+		if err != nil || b[format.MagicPos] != format.StubMagic || int64(binary.BigEndian.Uint64(b)) > offset {
+			break
+		}
+		pos = next
+	}
+	return pos
 }
 
 // extent finds the end of the range of whole batches that begins with h at start, in a segment without stubs.

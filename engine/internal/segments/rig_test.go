@@ -34,10 +34,11 @@ func newRig(t *testing.T, lists int, change func(*Options)) *rig {
 	dir, fsys := t.TempDir(), disk.OS()
 	o := Options{
 		FS: fsys, Dir: dir, OpenFilesMax: 64, SyncWorkers: 1, Eraser: disk.NewEraser(),
-		OpenDirect:  func(path string, flag int) (disk.File, error) { return fsys.OpenFile(path, flag, disk.FilePerm) },
-		SyncDir:     fsys.SyncDir,
-		CheckLinked: func(disk.File) error { return nil },
-		Now:         time.Now, Warn: t.Errorf, OnWindow: func(window.ID) {},
+		OpenDirect:   func(path string, flag int) (disk.File, error) { return fsys.OpenFile(path, flag, disk.FilePerm) },
+		NewReadQueue: func(depth int) (*disk.ReadQueue, error) { return disk.NewReadQueue(disk.ModeAuto, depth) },
+		SyncDir:      fsys.SyncDir,
+		CheckLinked:  func(disk.File) error { return nil },
+		Now:          time.Now, Warn: t.Errorf, OnWindow: func(window.ID) {},
 	}
 	if change != nil {
 		change(&o)
@@ -45,13 +46,20 @@ func newRig(t *testing.T, lists int, change func(*Options)) *rig {
 	r := &rig{t: t, store: NewStore(o), out: NewAppender(64<<10, 8<<10, new(Writes)), want: make([][][]byte, lists)}
 	t.Cleanup(r.store.Close)
 	r.pins.EndLSN.Store(math.MaxUint64)
-	r.kept = r.store.NewKeptFiles(filepath.Join(dir, format.KeptFolder), 8<<20)
+	r.kept = r.store.NewKeptFiles(filepath.Join(dir, format.KeptFolder))
 	must.OK(t, os.Mkdir(r.kept.Dir(), 0o700))
 	for i := range lists {
 		name := fmt.Sprint("log-", i)
 		r.lists = append(r.lists, r.kept.NewList(Identity{ID: uint64(i), Name: name, Folder: name}))
 	}
 	return r
+}
+
+// newMemory is NewReadMemory with slabs of the usual size.
+func newMemory(bytes, more int64, spare func() int64) *ReadMemory {
+	m := NewReadMemory(bytes, more, spare)
+	m.slabBytes = slabBytesMax
+	return m
 }
 
 // next returns the next batch of a list.
@@ -68,7 +76,7 @@ func (r *rig) append(list int, b Batch) {
 	must.OK(r.t, err)
 }
 
-// keep writes a kept file with batches for the lists in turn, which get stubs. The file is not in the page cache.
+// keep writes a kept file with batches for the lists in turn, which get stubs.
 func (r *rig) keep(batches, size int) {
 	r.files++
 	data := make([]byte, format.BlockSize)
@@ -84,7 +92,6 @@ func (r *rig) keep(batches, size int) {
 	f := must.Get(os.Create(r.kept.Path(r.files)))
 	must.Get(f.Write(append(data, make([]byte, format.BlockSize)...)))
 	must.OK(r.t, errors.Join(f.Sync(), f.Close()))
-	r.kept.OpenToCache(r.files + 1)
 }
 
 // wantBatches releases spans, which must have count batches of a list from an offset on.

@@ -19,9 +19,7 @@ type Span struct {
 	Len int
 	// Budgeted is set for memory that counts against a limit of its own, so that a slow consumer may hold it.
 	Budgeted bool
-	// Mapped is set for memory that only a system call may read; see Request.MayMap.
-	Mapped bool
-	Owner  Releaser // to be released exactly once, when the bytes were sent
+	Owner    Releaser // to be released exactly once, when the bytes were sent
 }
 
 // ReleaseSpans releases the owners of spans that will not be sent, and clears the spans.

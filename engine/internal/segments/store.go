@@ -3,6 +3,7 @@ package segments
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,16 +21,17 @@ type Options struct {
 	OpenFilesMax    int
 	SyncWorkers     int // files that a Flush flushes at a time
 	Eraser          *disk.Eraser
-	Memory          *ReadMemory // nil: each kept batch is a range of its file
+	Memory          *ReadMemory // nil: nothing that was read from kept files stays in memory
 	Gate            *gate.Gate  // of the directory's device; may be nil
 	Heals           bool        // see lost_files.go
 
-	OpenDirect  func(path string, flag int) (disk.File, error)
-	SyncDir     func(dir string) error
-	CheckLinked func(disk.File) error // fails if another program has deleted the file
-	Now         func() time.Time
-	Warn        func(format string, args ...any)
-	OnWindow    func(window.ID)
+	OpenDirect   func(path string, flag int) (disk.File, error)
+	NewReadQueue func(depth int) (*disk.ReadQueue, error) // nil in a simulation, whose reads start no goroutine
+	SyncDir      func(dir string) error
+	CheckLinked  func(disk.File) error // fails if another program has deleted the file
+	Now          func() time.Time
+	Warn         func(format string, args ...any)
+	OnWindow     func(window.ID)
 }
 
 // Store is what the Lists of a data directory share.
@@ -39,8 +41,9 @@ type Store struct {
 	indexes *indexCache
 	watched *watchedPages
 
-	segmentPages, keptPages *pageQueue
-	recent                  recentSegments
+	segmentPages    *pageQueue
+	recent          recentSegments
+	fetches, copies loader // of kept files, for clients and for background work
 
 	foldersMu    sync.Mutex  // one flush of Options.Dir at a time
 	foldersDirty atomic.Bool // Options.Dir has a new folder that is not flushed
@@ -48,17 +51,25 @@ type Store struct {
 
 // NewStore returns a Store without Lists.
 func NewStore(o Options) *Store {
+	if o.Memory == nil {
+		o.Memory = NewReadMemory(0, 0, nil)
+	}
 	s := &Store{o: o, files: newFileCache(o.FS, o.OpenDirect, o.OpenFilesMax), indexes: newIndexCache(), watched: &watchedPages{blocks: map[blockKey]*watchedBlock{}}}
-	s.segmentPages, s.keptPages = newPageQueue(s.loadSegmentPage, o.Now, unclaimedMax), newPageQueue(loadKeptPage, o.Now, 0)
+	s.segmentPages = newPageQueue(s.loadSegmentPage, o.Now)
+	s.fetches.store, s.fetches.lane = s, o.Gate.Lane(gate.Fetch)
+	s.copies.store, s.copies.lane = s, o.Gate.Lane(gate.Copy)
 	return s
 }
 
 // Close ends the read-ahead, and closes the descriptors that are not in use. The others are closed by their last user.
 func (s *Store) Close() {
 	s.segmentPages.close()
-	s.keptPages.close()
+	s.fetches.close()
+	s.copies.close()
 	s.files.close()
-	s.o.Memory.unmap(func(m *mapping) bool { return m.key.kept.store == s })
+	s.o.Memory.free(func(b *slab) bool {
+		return len(b.extents) == 0 || slices.ContainsFunc(b.extents, func(x *extent) bool { return x.file.kept.store == s })
+	})
 }
 
 func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }

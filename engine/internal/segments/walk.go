@@ -178,11 +178,11 @@ func (w *walk) follow(item *format.Item) ([]byte, error) {
 		return nil, w.keptErr
 	}
 	w.keptBatch = slices.Grow(w.keptBatch[:0], item.Size())[:item.Size()]
-	if w.keptErr = g.checkBatch(&w.kept, item, w.keptBatch, format.ReadFull(&w.kept, w.keptBatch, item.Kept.Pos)); w.keptErr != nil {
+	if w.keptErr = g.checkBatch(item, w.keptBatch, format.ReadFull(&w.kept, w.keptBatch, item.Kept.Pos)); w.keptErr != nil {
 		return nil, w.keptErr
 	}
 	if err := item.Verify(w.keptBatch); err != nil {
-		w.keptErr = g.keptDamage(path, item, err.Error())
+		w.keptErr = g.keptDamage(item, err.Error())
 	}
 	return w.keptBatch, w.keptErr
 }

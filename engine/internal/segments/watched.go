@@ -15,8 +15,7 @@ import (
 // are still there. If not, the segments that rely on them forget their ranges.
 
 const (
-	// kernelAhead is how far behind a read of a segment the kernel may read ahead: twice the read_ahead_kb of nearly all devices. Kept
-	// files have no read-ahead.
+	// kernelAhead is how far behind a read of a segment the kernel may read ahead: twice the read_ahead_kb of nearly all devices.
 	kernelAhead = 16 << 20
 	// watchedMax bounds the watched blocks of a Store. What lies in further ones is verified by every read.
 	watchedMax = 1 << 16
@@ -69,7 +68,7 @@ func (s *pageSet) span() (first, end int64) {
 	return first, end
 }
 
-// watchedPages has the verified pages of all files of a Store. It is safe for concurrent use.
+// watchedPages has the verified pages of all segments of a Store. It is safe for concurrent use.
 type watchedPages struct {
 	mu     sync.Mutex // List.mu is taken inside
 	blocks map[blockKey]*watchedBlock
@@ -106,21 +105,10 @@ func (w *watchedPages) watch(g *Segment, ranges []fileRange, now time.Time) bool
 // look must be called before the blocks of [from, to) of a file may be loaded. No List.mu may be held.
 func (w *watchedPages) look(f *openFile, from, to int64) {
 	for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
-		w.lookAt(f, pos, nil)
-	}
-}
-
-// lookAt is look for the block at pos, or only for some of its pages. The kernel's answer costs CPU time for each small page.
-func (w *watchedPages) lookAt(f *openFile, pos int64, only *pageSet) {
-	key := blockKey{f.key, pos}
-	pages := w.pagesOf(key)
-	if only != nil {
-		for i := range pages {
-			pages[i] &= only[i]
+		key := blockKey{f.key, pos}
+		if pages := w.pagesOf(key); pages != (pageSet{}) && !allCached(f, pos, &pages) {
+			w.lose(key)
 		}
-	}
-	if pages != (pageSet{}) && !allCached(f, pos, &pages) {
-		w.lose(key)
 	}
 }
 
@@ -152,7 +140,7 @@ func allCached(f disk.File, pos int64, pages *pageSet) bool {
 	if !disk.Evicted(f, from, to) {
 		return true
 	}
-	cached, err := disk.CachedPages(f, from, to) // the missing ones may belong to other logs
+	cached, err := disk.CachedPages(f, from, to) // the missing ones may lie between verified ranges
 	for i, state := range cached {
 		if state&1 == 0 && pages.has(first+int64(i)) {
 			return false
@@ -168,32 +156,6 @@ func (r *Reader) lookAround(from, to int64) {
 	}
 	r.looked.from, r.looked.to = from-from%disk.HugePage, blockEnd(to)
 	r.g.list.store.watched.look(r.file, from, min(r.looked.to+kernelAhead, r.disk))
-}
-
-// look looks at the pages of the read's kept batches, with one question for neighbours in a block. The read loads no other pages, except
-// through KeptFiles.bringPage, which looks itself.
-func (x *keptRead) look() {
-	var (
-		file  *openFile
-		block int64
-		pages pageSet
-	)
-	ask := func() {
-		if file != nil {
-			x.k.store.watched.lookAt(file, block, &pages)
-		}
-	}
-	for f, item := range x.cachedBatches {
-		from, to := item.Kept.Pos, item.Kept.Pos+int64(item.Size())
-		for pos := from - from%disk.HugePage; pos < to; pos += disk.HugePage {
-			if f.openFile != file || pos != block {
-				ask()
-				file, block, pages = f.openFile, pos, pageSet{}
-			}
-			pages.add(pos, from, to)
-		}
-	}
-	ask()
 }
 
 // looking lets a scanner read the file of a Reader.

@@ -21,10 +21,7 @@ type Call struct {
 func Used() []Call {
 	const noFile = ^uintptr(0)
 	calls := []Call{
-		{
-			Name: "mincore", number: unix.SYS_MINCORE,
-			Cost: "the space of deleted records comes back only by copying, so a full disk can stay full, and reading old records takes more CPU time",
-		},
+		{Name: "mincore", number: unix.SYS_MINCORE, Cost: "reading old records takes more CPU time"},
 		{Name: "cachestat", number: unix.SYS_CACHESTAT, first: noFile, Minor: true, Cost: "reading old records takes more CPU time, as it does before Linux 6.5"},
 	}
 	if _, err := os.Stat("/sys/devices/system/node/node1"); err == nil {
