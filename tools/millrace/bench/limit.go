@@ -83,7 +83,7 @@ func percent(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }
 func millis(ms float64) string { return micros(int64(ms * 1e3)) }
 
 func (v verdict) rateReached() *Limit {
-	if v.o.Mode == Consume || v.o.Rate == 0 || v.r.PerSecond < 0.97*v.o.Rate {
+	if v.o.Mode == Consume || v.o.Rate == 0 || v.r.fellBehind() || v.r.PerSecond < 0.97*v.o.Rate {
 		return nil
 	}
 	return limit(CauseRate, "the rate that was asked for", "a higher --rate, or none", "the run reached %s of --rate", percent(v.r.PerSecond/v.o.Rate))

@@ -122,3 +122,16 @@ func TestRunCollectsTheEvidenceOfBothSides(t *testing.T) {
 		})
 	}
 }
+
+func TestARateIsEitherReachedOrNotSustained(t *testing.T) {
+	for unsent, sustained := range map[int64]bool{0: true, 35: true, 4000: false} {
+		v := flushBound()
+		v.o.Rate, v.r.Sent, v.r.Unsent = 20_000, 200_000-unsent, unsent
+		v.r.Limit = findLimit(v.o, v.r, v.Evidence)
+		var text strings.Builder
+		_ = v.r.WriteText(&text) // a builder does not fail
+		if strings.Contains(text.String(), "NOT SUSTAINED") == sustained || strings.Contains(text.String(), "a higher --rate") != sustained {
+			t.Errorf("with %d unsent records:\n%s", unsent, &text)
+		}
+	}
+}

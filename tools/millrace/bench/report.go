@@ -153,7 +153,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	for _, node := range r.OutOfSync {
 		fmt.Fprintf(&b, "  FEWER COPIES: node %d was not in sync at the start, so producers did not wait for it\n", node)
 	}
-	if r.Unsent > 0 {
+	if r.fellBehind() {
 		fmt.Fprintf(&b, "  NOT SUSTAINED: %d records were due and never sent\n", r.Unsent)
 	}
 	if r.Failed > 0 {
@@ -207,3 +207,10 @@ func thousands(x float64) string {
 	}
 	return b.String()
 }
+
+// unsentMax is the share of an open loop's records that may be unsent although it has kept its rate. Those of the last moment miss
+// the end whenever the generator wakes late.
+const unsentMax = 0.01
+
+// fellBehind reports whether an open loop could not send at its rate.
+func (r *Report) fellBehind() bool { return float64(r.Unsent) > unsentMax*float64(r.Sent+r.Unsent) }
