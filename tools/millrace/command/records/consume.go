@@ -28,6 +28,9 @@ import (
 	"millrace/tools/millrace/server"
 )
 
+// writeSize is how much output is collected for one write, which is as much as a pipe holds.
+const writeSize = 64 << 10
+
 // NewConsumeCommand returns the command millrace consume.
 func NewConsumeCommand() *cobra.Command {
 	var c consumer
@@ -53,8 +56,10 @@ Partitions that are added meanwhile are read from their start. The deletion of a
 selects it and other topics are left.
 
 --from and --until take start, end, an offset, -N for N offsets before the end, a time ('2026-01-31 12:00 UTC', or @1769860800000
-in milliseconds), or an age (15m, 7d). --until +N is N offsets after --from. Each partition is read up to the first record at or
-after --until, which is not printed, and at most to its current end. With --until the default of --from is start.
+in milliseconds), or an age (15m, 7d). --until +N is N offsets after --from. --until is exclusive, and each partition is read at most
+to its current end. With --until the default of --from is start. Timestamps can be out of order, so if --until is a time, each
+partition is read to its end, and the records of other times are left out. With --assume-ordered or --group it is read only up to
+the first record at or after that time.
 
 A group continues at its committed offsets: --from applies only to partitions without one. With --group or --share a record counts
 as consumed once it is written to the output. A program such as head reads more of a pipe than it shows: use --max instead.`,
@@ -87,6 +92,7 @@ as consumed once it is written to the output. A program such as head reads more 
 	cmd.Flags().AddFlagSet(cli.WithEnvironment(registryOptions.Flags()))
 	cmd.Flags().StringVarP(&c.from, "from", "o", "end", "where to start: start, end, an offset, -N before the end, a time or an age")
 	cmd.Flags().StringVar(&c.until, "until", "", "where to stop, exclusive: end, an offset, +N, -N, a time or an age")
+	cmd.Flags().BoolVar(&c.assumeOrdered, "assume-ordered", false, "stop at the first record at or after the time of --until: faster, but misses later ones with earlier timestamps")
 	cmd.Flags().BoolVar(&c.fromBeginning, "from-beginning", false, "the same as --from start")
 	cmd.Flags().Int64VarP(&c.count, "max", "n", 0, "stop after this many records (0: never)")
 	cmd.Flags().BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the current end offsets")
@@ -106,6 +112,8 @@ type consumer struct {
 	named         []string // those of topics that the command line names without a pattern
 	watch         topicWatch
 	from, until   string
+	assumeOrdered bool
+	times         timeRange // set by plan
 	fromBeginning bool
 	fromGiven     bool // the command line says where to start; set by check
 	count         int64
@@ -211,7 +219,7 @@ func (c *consumer) run(ctx context.Context, o *connect.ClientOptions, w io.Write
 		connect.NoteMissingTopics(ctx, o, client, c.notices, c.topics)
 	}
 	defer c.watch.start(ctx, o, client, c.topics)()
-	out := bufio.NewWriter(w)
+	out := bufio.NewWriterSize(w, writeSize)
 	c.advanced = time.Now()
 	for left := c.most(); left > 0 && ctx.Err() == nil && (!c.exitAtEnd || len(ends) > 0); {
 		fetches := c.poll(ctx, client)
@@ -278,7 +286,7 @@ func (c *consumer) pick(fetches kgo.Fetches, limit int64, ends map[selection.Pla
 		if c.exitAtEnd && (!bounded || r.Offset >= end) {
 			continue // it came after the end, or its partition is done
 		}
-		if passed = append(passed, r); !r.Attrs.IsControl() {
+		if passed = append(passed, r); !r.Attrs.IsControl() && c.times.has(r) {
 			records = append(records, r)
 		}
 	}
@@ -312,6 +320,9 @@ func (c *consumer) plan(ctx context.Context, o *connect.ClientOptions) (opts []k
 	}
 	if !until.Time.IsZero() && until.Time.Before(from.Time) {
 		return nil, nil, cli.Usagef("--until %s is earlier than --from %s", c.until, c.from)
+	}
+	if err := c.planTimes(from, until); err != nil {
+		return nil, nil, err
 	}
 	// The last offset of a partition may be the marker of a transaction.
 	opts = []kgo.Opt{kgo.FetchMaxWait(time.Second), kgo.KeepControlRecords()}
@@ -375,6 +386,7 @@ func (c *consumer) bounds(ctx context.Context, client *kgo.Client, from, until s
 			return nil, nil, selection.Unlisted(cmp.Or(err, last.ByTime.Error()))
 		}
 	}
+	var rest int64 // offsets from the first record at or after a time of --until on
 	starts, ends = map[string]map[int32]kgo.Offset{}, map[selection.Place]int64{}
 	for _, topic := range c.topics {
 		for _, p := range c.partitions {
@@ -396,11 +408,19 @@ func (c *consumer) bounds(ctx context.Context, client *kgo.Client, from, until s
 			if c.until != "" && c.until[0] == '+' {
 				base = at
 			}
-			if stop := last.Find(topic, p, base); stop > at {
+			stop := last.Find(topic, p, base)
+			if !until.Time.IsZero() {
+				rest += end.Offset - max(at, stop)
+			}
+			if !c.times.until.IsZero() {
+				stop = end.Offset
+			}
+			if stop > at {
 				ends[selection.Place{Topic: topic, Partition: p}] = stop
 			}
 		}
 	}
+	c.noteRest(rest)
 	return starts, ends, errors.Join(first.Check(c.notices), last.Check(c.notices))
 }
 

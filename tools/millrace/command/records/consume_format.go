@@ -19,21 +19,21 @@ import (
 // recordFormat prints a record.
 type recordFormat func(w io.Writer, r *kgo.Record) error
 
-// formatField returns a part of a record as text.
-type formatField func(r *kgo.Record) string
+// formatField returns a part of a record. The caller does not change the result, which may be the record's own bytes.
+type formatField func(r *kgo.Record) []byte
 
 // formatFields are the fields of --format. The letters that kcat has, too, mean the same.
 var formatFields = map[string]formatField{
-	"%t": func(r *kgo.Record) string { return r.Topic },
-	"%p": func(r *kgo.Record) string { return strconv.Itoa(int(r.Partition)) },
-	"%o": func(r *kgo.Record) string { return strconv.FormatInt(r.Offset, 10) },
-	"%k": func(r *kgo.Record) string { return string(r.Key) },
-	"%K": func(r *kgo.Record) string { return lengthText(r.Key) },
-	"%v": func(r *kgo.Record) string { return string(r.Value) },
-	"%s": func(r *kgo.Record) string { return string(r.Value) },
-	"%S": func(r *kgo.Record) string { return lengthText(r.Value) },
-	"%T": func(r *kgo.Record) string { return strconv.FormatInt(r.Timestamp.UnixMilli(), 10) },
-	"%d": func(r *kgo.Record) string { return r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z") },
+	"%t": func(r *kgo.Record) []byte { return []byte(r.Topic) },
+	"%p": func(r *kgo.Record) []byte { return decimal(int64(r.Partition)) },
+	"%o": func(r *kgo.Record) []byte { return decimal(r.Offset) },
+	"%k": func(r *kgo.Record) []byte { return r.Key },
+	"%K": func(r *kgo.Record) []byte { return lengthText(r.Key) },
+	"%v": func(r *kgo.Record) []byte { return r.Value },
+	"%s": func(r *kgo.Record) []byte { return r.Value },
+	"%S": func(r *kgo.Record) []byte { return lengthText(r.Value) },
+	"%T": func(r *kgo.Record) []byte { return decimal(r.Timestamp.UnixMilli()) },
+	"%d": func(r *kgo.Record) []byte { return []byte(r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z")) },
 	"%h": headersText,
 }
 
@@ -59,7 +59,7 @@ func parseFormat(format string, decoder *recordDecoder, notices io.Writer) (reco
 		}, nil
 	}
 	var parts []formatField
-	literal := func(text string) { parts = append(parts, func(*kgo.Record) string { return text }) }
+	literal := func(text []byte) { parts = append(parts, func(*kgo.Record) []byte { return text }) }
 	for rest := format; rest != ""; {
 		pair, length := rest[:min(2, len(rest))], 2
 		switch {
@@ -70,11 +70,11 @@ func parseFormat(format string, decoder *recordDecoder, notices io.Writer) (reco
 			}
 			parts, length = append(parts, field), length+used
 		case formatEscapes[pair] != "":
-			literal(formatEscapes[pair])
+			literal([]byte(formatEscapes[pair]))
 		case len(pair) == 2 && pair[0] == '%' && pair[1] <= unicode.MaxASCII && unicode.IsLetter(rune(pair[1])):
 			return nil, cli.Usagef("--format has no %s: write %%t, %%p, %%o, %%k, %%K, %%v, %%S, %%T, %%d, %%h or %%n, or %%%% for a percent sign", pair)
 		default:
-			literal(rest[:1])
+			literal([]byte(rest[:1]))
 			length = 1
 		}
 		rest = rest[length:]
@@ -84,7 +84,7 @@ func parseFormat(format string, decoder *recordDecoder, notices io.Writer) (reco
 	}
 	return func(w io.Writer, r *kgo.Record) error {
 		for _, part := range parts {
-			if _, err := io.WriteString(w, part(r)); err != nil {
+			if _, err := w.Write(part(r)); err != nil {
 				return err
 			}
 		}
@@ -97,7 +97,7 @@ func modifiedField(name, after string, notices io.Writer) (formatField, int) {
 	field, modifier := formatFields[name], formatModifier.FindString(after)
 	encode := formatEncodings[modifier]
 	if _, isPart := formatParts[name]; encode != nil && isPart {
-		return func(r *kgo.Record) string { return encode([]byte(field(r))) }, len(modifier)
+		return func(r *kgo.Record) []byte { return []byte(encode(field(r))) }, len(modifier)
 	}
 	if modifier != "" {
 		cli.Notef(notices, "%s after %s in --format is printed as text: only {hex} and {base64} change a field, and only %%k and %%v", modifier, name)
@@ -105,18 +105,20 @@ func modifiedField(name, after string, notices io.Writer) (formatField, int) {
 	return field, 0
 }
 
+func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
+
 // lengthText returns the length of a key or a value, and -1 for null.
-func lengthText(b []byte) string {
+func lengthText(b []byte) []byte {
 	if b == nil {
-		return "-1"
+		return decimal(-1)
 	}
-	return strconv.Itoa(len(b))
+	return decimal(int64(len(b)))
 }
 
-func headersText(r *kgo.Record) string {
+func headersText(r *kgo.Record) []byte {
 	var all []string
 	for _, h := range r.Headers {
 		all = append(all, h.Key+"="+string(h.Value))
 	}
-	return strings.Join(all, ",")
+	return []byte(strings.Join(all, ","))
 }

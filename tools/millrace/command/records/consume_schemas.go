@@ -112,13 +112,13 @@ func (d *recordDecoder) note(r *kgo.Record, part schemas.Part, result *schemas.R
 
 // field returns the field of --format that prints a key or a value as JSON, or raw if it cannot be decoded.
 func (d *recordDecoder) field(part schemas.Part) formatField {
-	return func(r *kgo.Record) string {
+	return func(r *kgo.Record) []byte {
 		if result := d.decode(r, part); result != nil && result.JSON != nil {
-			return string(result.Standalone())
+			return result.Standalone()
 		} else if part == schemas.Key {
-			return string(r.Key)
+			return r.Key
 		}
-		return string(r.Value)
+		return r.Value
 	}
 }
 
