@@ -3,47 +3,79 @@ package records
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
-	"sync/atomic"
 	"unicode/utf8"
 
-	"millrace/internal/textfile"
 	"millrace/tools/millrace/cli"
 )
 
-// lineEnds splits an input into lines that end with LF or CR LF. A CR alone belongs to its line, unless the input is text
-// without any LF. A delimiter replaces all of these ends.
-type lineEnds struct {
-	delimiter []byte
-	found     atomic.Bool // the delimiter has occurred
-	decided   bool        // the first line has shown which ends the input has
-	cr        atomic.Bool // lines end with CR
+const (
+	// readSize is how much of an input is asked for at once.
+	readSize = 256 << 10
+	// objectLineMax is the longest line with a JSON object. A broker accepts a compressed record of 256 MiB, and an escape has six
+	// bytes for one.
+	objectLineMax = math.MaxInt32
+)
+
+// lineReader splits one input into lines that end with LF or CR LF. A CR alone belongs to its line, unless the input is text
+// without any LF.
+type lineReader struct {
+	name      string // of the file; empty for the standard input
+	delimiter []byte // replaces all line ends unless it is empty; the lines may then be binary
+	json      bool   // a line that begins an object may be longer than cli.LineMax
+	notices   io.Writer
+
+	found    bool // the end of a line has occurred
+	cr       bool // lines end with CR
+	searched int  // so many bytes of the next line are known to have no end
 }
 
 // split is a bufio.SplitFunc.
-func (l *lineEnds) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	if len(l.delimiter) > 0 {
-		if line, _, found := bytes.Cut(data, l.delimiter); found {
-			l.found.Store(true)
-			return len(line) + len(l.delimiter), line, nil
-		} else if atEOF && len(data) > 0 {
-			return len(data), data, nil
-		}
+func (l *lineReader) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	end := l.end()
+	from := max(0, l.searched-len(end)+1)
+	length := bytes.Index(data[from:], end)
+	if length < 0 && !l.found && len(l.delimiter) == 0 && (atEOF || l.searched < cli.LineMax && len(data) >= cli.LineMax) && hasCRLines(data) {
+		cli.Notef(l.notices, "%s has no LF, so each CR ends a record; to keep a CR in a value, end the value's line with LF", l.title())
+		l.found, l.cr, l.searched = true, true, 0
+		return l.split(data, atEOF)
+	}
+	if length >= 0 {
+		line, advance, l.found = data[:from+length], from+length+len(end), true
+	} else {
+		line, advance = data, len(data)
+	}
+	switch {
+	case len(line) > cli.LineMax && !(l.json && line[0] == '{'):
+		return 0, nil, bufio.ErrTooLong
+	case length < 0 && (!atEOF || len(data) == 0):
+		l.searched = len(data)
 		return 0, nil, nil
+	case len(l.delimiter) == 0 && len(line) > 0 && line[len(line)-1] == '\r':
+		line = line[:len(line)-1]
 	}
-	if !l.decided && (atEOF || len(data) >= cli.LineMax || bytes.IndexByte(data, '\n') >= 0) {
-		l.decided = true
-		l.cr.Store(hasCRLines(data))
+	l.searched = 0
+	return advance, line, nil
+}
+
+// lf and cr are the ends of lines. Read-only.
+var lf, cr = []byte("\n"), []byte("\r")
+
+func (l *lineReader) end() []byte {
+	switch {
+	case len(l.delimiter) > 0:
+		return l.delimiter
+	case l.cr:
+		return cr
 	}
-	if i := bytes.IndexByte(data, '\r'); i >= 0 && l.cr.Load() {
-		return i + 1, data[:i], nil
-	}
-	return bufio.ScanLines(data, atEOF)
+	return lf
 }
 
 // hasCRLines reports whether the beginning of an input is text with several lines that end with CR. One JSON value is not, and
@@ -64,75 +96,61 @@ func hasCRLines(data []byte) bool {
 	return (high <= len(data)/4 || utf8.Valid(whole)) && !json.Valid(data)
 }
 
-// eachLine calls f with the lines of in, without their ends and a byte order mark, until f fails or ctx ends, also while it
-// waits for a line to be typed. Errors name the line. A delimiter that is not empty ends the lines, which may then be binary.
-func eachLine(ctx context.Context, in io.Reader, delimiter string, notices io.Writer, f func(line string) error) error {
-	ends := lineEnds{delimiter: []byte(delimiter)}
-	reading, stop := context.WithCancel(ctx)
-	defer stop()
-	lines := make(chan string)
-	var end error // why there are no more lines, once lines is closed
-	go func() {
-		defer close(lines)
-		if delimiter == "" {
-			if in, end = asText(in); end != nil {
-				return
-			}
-		}
-		s := bufio.NewScanner(in)
-		s.Buffer(nil, cli.LineMax)
-		s.Split(ends.split)
-		for s.Scan() {
-			select {
-			case lines <- s.Text():
-			case <-reading.Done():
-				return
-			}
-		}
-		end = s.Err()
-	}()
-	for number := 1; ; number++ {
-		select {
-		case <-ctx.Done():
-			return errors.New("interrupted: the rest of the input was not read")
-		case line, ok := <-lines:
-			switch {
-			case ctx.Err() != nil:
-				return errors.New("interrupted: the rest of the input was not read")
-			case !ok && errors.Is(end, bufio.ErrTooLong):
-				if delimiter != "" && number == 1 {
-					return stoppedAt(number, fmt.Errorf("no delimiter %q in its first %d MiB", delimiter, cli.LineMax>>20))
-				}
-				return stoppedAt(number, fmt.Errorf("more than %d MiB", cli.LineMax>>20))
-			case !ok:
-				return end
-			}
-			if number == 1 && ends.cr.Load() {
-				cli.Notef(notices, "the input has no LF, so each CR ends a record; to keep a CR in a value, end the value's line with LF")
-			}
-			if delimiter != "" && !ends.found.Load() {
-				cli.Notef(notices, "the delimiter %q does not occur in the input, so all of it is one record%s", delimiter, otherLineEnds(line, delimiter))
-			}
-			if err := f(line); err != nil {
-				return stoppedAt(number, err)
-			}
-		}
+// each calls f with the lines of in, without their ends and a byte order mark, until f fails or ctx ends, also while it waits for a
+// line to be typed. A line is valid during the call. Errors name the line.
+func (l *lineReader) each(ctx context.Context, in io.Reader, f func(line []byte) error) error {
+	in, err := l.decode(ctx, in)
+	if err == nil {
+		err = l.scan(ctx, in, f)
 	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("interrupted: the rest of %s was not read", l.title())
+	}
+	return err
 }
 
-// asText decodes an input that may begin with a byte order mark. Any other input bypasses the decoder, which would hold back a
-// typed line of one letter.
-func asText(in io.Reader) (io.Reader, error) {
-	var first [1]byte
-	if _, err := io.ReadFull(in, first[:]); errors.Is(err, io.EOF) {
-		return strings.NewReader(""), nil // a terminal reports the end only once
-	} else if err != nil {
+// decode returns the text of an input, or with a delimiter its bytes.
+func (l *lineReader) decode(ctx context.Context, in io.Reader) (io.Reader, error) {
+	head, in, err := peekHead(ctx, in)
+	if err != nil {
 		return nil, err
 	}
-	if in = io.MultiReader(bytes.NewReader(first[:]), in); first[0] < utf8.RuneSelf {
-		return in, nil
+	if len(l.delimiter) == 0 {
+		if in, err = asText(head, in); err != nil {
+			return nil, fmt.Errorf("%s %w: nothing was sent", l.title(), err)
+		}
+	} else if encoding, marked := encodingOf(head); marked && !l.json {
+		cli.Notef(l.notices, "%s begins with the byte order mark of %s, but --delimiter takes all bytes as they are", l.title(), encoding)
+	} else if encoding != "" && !l.json {
+		cli.Notef(l.notices, "%s looks like %s, but --delimiter takes all bytes as they are", l.title(), encoding)
 	}
-	return textfile.NewReader(in), nil
+	return in, nil
+}
+
+func (l *lineReader) scan(ctx context.Context, in io.Reader, f func(line []byte) error) error {
+	s := bufio.NewScanner(in)
+	s.Buffer(make([]byte, readSize), objectLineMax)
+	s.Split(l.split)
+	number := 1
+	for ; s.Scan() && s.Err() == nil && ctx.Err() == nil; number++ { // after a failed read the scanner returns half a line
+		if len(l.delimiter) > 0 && !l.found {
+			cli.Notef(l.notices, "the delimiter %q does not occur in the input, so all of it is one record%s", l.delimiter, otherLineEnds(s.Text(), string(l.delimiter)))
+		}
+		if err := f(s.Bytes()); err != nil {
+			return l.stoppedAt(number, fmt.Errorf("has %w", err))
+		}
+	}
+	switch err := s.Err(); {
+	case err == nil:
+		return nil
+	case !errors.Is(err, bufio.ErrTooLong):
+		return l.stoppedAt(number, fmt.Errorf("cannot be read (%w)", err))
+	case len(l.delimiter) > 0 && number == 1:
+		return l.stoppedAt(number, fmt.Errorf("has no delimiter %q in its first %d MiB", l.delimiter, cli.LineMax>>20))
+	case l.json:
+		return l.stoppedAt(number, fmt.Errorf("has more than %d MiB and does not begin with {, or more than 2 GiB", cli.LineMax>>20))
+	}
+	return l.stoppedAt(number, fmt.Errorf("has more than %d MiB", cli.LineMax>>20))
 }
 
 // otherLineEnds completes a notice if a text has the delimiter with other line ends. Otherwise it returns "".
@@ -149,10 +167,15 @@ func otherLineEnds(text, delimiter string) string {
 	return ""
 }
 
-func stoppedAt(line int, err error) error {
+func (l *lineReader) title() string { return cmp.Or(l.name, "the input") }
+
+// stoppedAt makes a sentence about a line of an error that begins with a verb.
+func (l *lineReader) stoppedAt(line int, err error) error {
 	before := "the lines before it were sent"
-	if line == 1 {
+	if line == 1 && l.name == "" {
 		before = "nothing was sent"
+	} else if line == 1 {
+		before = "nothing of this file was sent"
 	}
-	return fmt.Errorf("line %d of the input has %w: %s, the rest was not read", line, err, before)
+	return fmt.Errorf("line %d of %s %w: %s, the rest was not read", line, l.title(), err, before)
 }

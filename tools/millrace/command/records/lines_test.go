@@ -12,7 +12,7 @@ func TestADelimiterThatNeverOccursIsNamed(t *testing.T) {
 		"a\r\n---\r\nb": absent + `: it has lines that end with CR LF, for which the delimiter is "\r\n---\r\n"`,
 	} {
 		var notices strings.Builder
-		if err := eachLine(t.Context(), strings.NewReader(input), "\n---\n", &notices, func(string) error { return nil }); err != nil || notesIn(notices.String()) != want {
+		if err := (&lineReader{delimiter: []byte("\n---\n"), notices: &notices}).each(t.Context(), strings.NewReader(input), func([]byte) error { return nil }); err != nil || notesIn(notices.String()) != want {
 			t.Errorf("%q: %v, %q", input, err, &notices)
 		}
 	}

@@ -3,11 +3,9 @@ package records
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,9 +16,6 @@ import (
 	"millrace/tools/millrace/command/connect"
 	"millrace/tools/millrace/units"
 )
-
-// refusalsMax is how often a record is sent again after a broker has refused it, about once a second.
-const refusalsMax = 10
 
 // NewProduceCommand returns the command millrace produce.
 func NewProduceCommand() *cobra.Command {
@@ -33,7 +28,8 @@ Lines end with LF or CR LF, and in text without any LF with CR. With --key-separ
 
 With --format json each line is an object with "value" and optionally "key", "headers", "timestamp" and "partition". The output
 of consume --format json is written back byte for byte, with its timestamps and partitions. The output of kcat -J is accepted, too.
-A value that is an object or a number is written as its JSON text.
+A value that is an object or a number is written as its JSON text. A --file then has such lines, or one object in any layout.
+An exported record that exceeds max.message.bytes is compressed until it fits, whatever --compression says.
 
 If the lines come from a topic with another number of partitions, --partition -1 places the records by key, as Java's producer does.
 For a topic whose producers use librdkafka's default partitioner, write --partitioner crc32. Without these flags a notice says if the
@@ -48,7 +44,7 @@ lines put keys into other partitions than producers would.`,
 	}
 	p.client.Register(cmd)
 	p.input.register(cmd.Flags())
-	cmd.Flags().StringArrayVar(&p.files, "file", nil, "write this whole `file` as one record (-: the input); may be repeated")
+	cmd.Flags().StringArrayVar(&p.files, "file", nil, "write this whole `file` as one record (-: the input), or with --json its lines; may be repeated")
 	cmd.Flags().StringVar(&p.delimiter, "delimiter", "", `text that ends a record of the input, instead of a line's end; with escapes such as \n and \x00`)
 	cmd.Flags().StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	cmd.Flags().BoolVarP(&p.verbose, "verbose", "v", false, "print the partition and offset of every record")
@@ -63,189 +59,169 @@ type producer struct {
 	delimiter   string
 	compression string
 	verbose     bool
-	batchMax    atomic.Int32 // size of the largest batch; the client reads it when it first sees a partition
 
-	limit      sizeLimit
-	line       int       // number of the last line or argument that was read
+	out        *output
+	sender     *sender
+	number     int       // of the last line, argument or file that was read
 	document   bool      // the first line is like the beginning of one document
-	endsBlank  bool      // that line is blank, and has become a record
-	unflushed  int       // upper bound for the bytes of the records since the last flush
+	endsBlank  bool      // the last line is blank, and has become a record
 	oldest     time.Time // earliest timestamp that a line had; zero if none had one
 	oldestLine int
 }
 
 // run writes the records of the command line, or without any the lines of the input.
-func (p *producer) run(cmd *cobra.Command, topic string, records []string) error {
-	records, err := p.prepare(cmd, records)
+func (p *producer) run(cmd *cobra.Command, topic string, args []string) error {
+	if err := p.check(args); err != nil {
+		return err
+	}
+	sources, err := p.openSources(cmd, args)
+	defer func() {
+		for i := range sources {
+			sources[i].close()
+		}
+	}()
 	if err != nil {
 		return err
 	}
 	ctx := cmd.Context()
-	out := &output{unit: "line", w: cmd.OutOrStdout(), notices: cmd.ErrOrStderr(), verbose: p.verbose, reasons: &refusals{connect: p.client.Dial}}
-	client, err := p.connect(ctx, topic, out)
-	if err != nil {
+	p.out = &output{w: cmd.OutOrStdout(), notices: cmd.ErrOrStderr(), verbose: p.verbose, reasons: &refusals{connect: p.client.Dial}}
+	if err := p.connect(ctx, topic); err != nil {
 		return err
 	}
-	defer client.Close()
-	send := func(line string) error { return p.send(ctx, client, out, line) }
-	if len(records) == 0 {
-		err = eachLine(ctx, cmd.InOrStdin(), p.delimiter, out.notices, send)
-	} else if len(p.files) > 0 {
-		out.unit = "file"
-	} else {
-		out.unit = "record argument"
-	}
-	for i := 0; i < len(records) && err == nil; i++ {
-		err = send(records[i])
+	defer p.sender.close()
+	for i := 0; i < len(sources) && err == nil; i++ {
+		err = p.sendSource(ctx, i, &sources[i])
 	}
 	if errors.Is(err, errFailedBefore) {
 		err = nil // result reports it
 	}
-	if out.waited == nil {
-		p.flush(ctx, client, out)
+	p.sender.flush(ctx)
+	if len(args)+len(p.files) == 0 && p.number > 1 {
+		p.noteOddLines(err == nil)
 	}
-	if len(records) == 0 && p.endsBlank && p.line > 1 && err == nil {
-		cli.Notef(out.notices, "line %d, the last one, is blank and counts as a record", p.line)
-	}
-	if len(records) == 0 && p.delimiter == "" && p.document && p.line > 1 {
-		cli.Notef(out.notices, "each line of the input is a record: --file - writes all of it as one")
-	}
-	p.noteRetention(ctx, client, topic, out)
-	return errors.Join(err, out.waited, out.result())
+	p.noteRetention(ctx, topic)
+	return errors.Join(err, p.out.waited, p.out.result())
 }
 
-// prepare validates the flags, and returns the text of the records that the command line names.
-func (p *producer) prepare(cmd *cobra.Command, args []string) (records []string, err error) {
+// check validates the flags.
+func (p *producer) check(args []string) (err error) {
 	if err := p.input.check(); err != nil {
-		return nil, err
+		return err
 	}
 	switch {
 	case len(args) > 0 && len(p.files) > 0:
-		return nil, cli.Usagef("write either records or --file, once for each file")
+		return cli.Usagef("write either records or --file, once for each file")
 	case p.delimiter != "" && len(args)+len(p.files) > 0:
-		return nil, cli.Usagef("--delimiter splits the standard input: leave the records and --file out")
+		return cli.Usagef("--delimiter splits the standard input: leave the records and --file out")
 	case slices.Contains(p.files[slices.Index(p.files, "-")+1:], "-"):
-		return nil, cli.Usagef("--file - is given more than once, but the input can be read only once")
-	case len(p.files) > 0:
-		if records, err = cli.ReadFiles(cmd.Context(), "--file", p.files, cmd.InOrStdin()); err != nil {
-			return nil, err
-		}
-	default:
-		records = args
-		noteFileName(cmd.ErrOrStderr(), args)
+		return cli.Usagef("--file - is given more than once, but the input can be read only once")
 	}
 	if p.delimiter, err = strconv.Unquote(`"` + strings.NewReplacer(`"`, `\"`, "\n", `\n`).Replace(p.delimiter) + `"`); err != nil {
-		return nil, cli.Usagef(`--delimiter has an unknown escape: write \n, \r, \t, \\, or a byte as \x00`)
-	}
-	for i, record := range records {
-		what := fmt.Sprintf("the record %.100q", record)
-		if len(p.files) > 0 {
-			what = "the file " + p.files[i]
-		}
-		switch r, err := p.input.record(record); {
-		case err != nil:
-			return nil, cli.Usagef("%s has %w", what, err)
-		case r == nil && !p.input.json:
-			return nil, cli.Usagef("%s has %w", what, p.input.noSeparator())
-		case r == nil && len(p.files) > 0:
-			return nil, cli.Usagef("%s has no JSON", what)
-		}
-	}
-	return records, nil
-}
-
-// errFailedBefore ends the input because a record has failed.
-var errFailedBefore = errors.New("an earlier record has failed")
-
-// send hands the record of a line to the client. A record that may be too large is sent alone and waited for, so that
-// no later one is written if it fails.
-func (p *producer) send(ctx context.Context, client *kgo.Client, out *output, line string) error {
-	if p.line++; p.line == 1 {
-		p.document = beginsDocument(line)
-	}
-	r, err := p.input.record(line)
-	if p.endsBlank = r != nil && strings.TrimSpace(line) == ""; r == nil {
-		return err
-	}
-	size := recordBytesMax(r)
-	alone := !p.limit.holds(size)
-	if alone || p.limit.belowBatchSize() && !p.limit.holds(p.unflushed+size) {
-		p.flush(ctx, client, out)
-	}
-	if out.hasFailed() {
-		out.stopped = p.line
-		return errFailedBefore
-	}
-	if !r.Timestamp.IsZero() && r.Timestamp.UnixMilli() >= 0 && (p.oldest.IsZero() || r.Timestamp.Before(p.oldest)) {
-		p.oldest, p.oldestLine = r.Timestamp, p.line
-	}
-	p.unflushed += size
-	client.Produce(ctx, r, out.begin(p.line))
-	if alone {
-		p.flush(ctx, client, out)
+		return cli.Usagef(`--delimiter has an unknown escape: write \n, \r, \t, \\, or a byte as \x00`)
 	}
 	return nil
 }
 
-// connect opens a client that writes to topic, and looks the topic up.
-func (p *producer) connect(ctx context.Context, topic string, out *output) (*kgo.Client, error) {
+// openSources returns what is to be written, and checks the sources of one record. The caller closes them, also after an error.
+func (p *producer) openSources(cmd *cobra.Command, args []string) (sources []source, err error) {
+	if len(args)+len(p.files) == 0 {
+		return []source{{lines: cmd.InOrStdin()}}, nil
+	}
+	noteFileName(cmd.ErrOrStderr(), args)
+	for _, arg := range args {
+		sources = append(sources, source{record: []byte(arg)})
+	}
+	open := readFile
+	if p.input.json {
+		open = openJSONFile
+	}
+	for _, name := range p.files {
+		s, err := open(cmd.Context(), name, cmd.InOrStdin())
+		if err != nil {
+			return sources, err
+		}
+		sources = append(sources, s)
+	}
+	for _, s := range sources {
+		if s.lines != nil {
+			continue
+		}
+		switch r, err := p.input.record(s.record); {
+		case err != nil:
+			return sources, s.describeMistake(err)
+		case r == nil && !p.input.json:
+			return sources, s.describeMistake(p.input.noSeparator())
+		case r == nil && s.name != "":
+			return sources, s.describeMistake(errors.New("no JSON"))
+		}
+	}
+	return sources, nil
+}
+
+// connect sets p.sender.
+func (p *producer) connect(ctx context.Context, topic string) error {
 	codec, err := bench.Codec(p.compression)
 	if err != nil {
-		return nil, cli.Usagef("--%w", err)
+		return cli.Usagef("--%w", err)
 	}
-	var partitioner kgo.Partitioner = linePartitioner{hash: p.input.hash, out: out}
+	var partitioner kgo.Partitioner = linePartitioner{hash: p.input.hash, out: p.out}
 	if p.input.partition != anyPartition {
 		partitioner = kgo.ManualPartitioner()
 	}
-	p.batchMax.Store(batchBytesDefault)
-	client, err := p.client.Connect(ctx,
-		kgo.Dialer(out.reasons.dial), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(partitioner),
-		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytesFn(func(string) int32 { return p.batchMax.Load() }),
-		// A lasting error, such as a full disk, is then reported before the timeout, which would not name it.
-		kgo.RecordRetries(refusalsMax), kgo.MetadataMinAge(time.Second),
-	)
-	if err != nil {
-		return nil, err
+	if p.sender, err = newSender(ctx, &p.client, topic, partitioner, codec, p.out); err != nil {
+		return err
 	}
 	p.client.NoteUnusedSettings(map[string]string{"compression.type": "--compression"}, p.client.SettingsInForce("acks=all", "acks=-1", "enable.idempotence=true")...)
-	ctx, cancel := p.client.Within(ctx)
-	defer cancel()
-	out.newTopic = len(connect.MissingTopics(ctx, client, []string{topic})) > 0
-	if !out.newTopic {
-		p.limit = describeSizeLimit(ctx, client, topic)
-	}
-	out.limit = p.limit
-	p.batchMax.Store(p.limit.batchSize())
-	return client, nil
+	return nil
 }
 
-// flush waits for the responses to all records, for at most the timeout. It sets out.waited if the timeout passes.
-func (p *producer) flush(ctx context.Context, client *kgo.Client, out *output) {
-	flushing, cancel := p.client.Within(ctx)
-	defer cancel()
-	p.unflushed = 0
-	err := client.Flush(flushing)
-	if err == nil {
-		out.sent.Wait() // Flush does not wait for records that the client rejects at once
+// sendSource sends the records of the source with an index.
+func (p *producer) sendSource(ctx context.Context, index int, s *source) error {
+	p.out.places = append(p.out.places, place{p.number + 1, func(offset int) string { return s.nameRecord(index, offset) }})
+	if s.lines == nil {
+		return p.send(ctx, s.record)
 	}
-	if err == nil || ctx.Err() != nil {
-		return
+	lines := lineReader{name: s.name, delimiter: []byte(p.delimiter), json: p.input.json, notices: p.out.notices}
+	return lines.each(ctx, s.lines, func(line []byte) error { return p.send(ctx, line) })
+}
+
+// send sends the record of a line, if it has one.
+func (p *producer) send(ctx context.Context, line []byte) error {
+	if p.number++; p.number == 1 {
+		p.document = beginsDocument(line)
 	}
-	if reason := out.reasons.any(); reason != nil {
-		err = fmt.Errorf("the broker has rejected records for %v: %w", time.Duration(p.client.Timeout), reason)
+	r, err := p.input.record(line)
+	if p.endsBlank = r != nil && isBlank(line); r == nil {
+		return err
 	}
-	out.waited = fmt.Errorf("not all records were acknowledged: %w", err)
+	if err := p.sender.send(ctx, p.number, r); err != nil {
+		return err
+	}
+	if !r.timestamp.IsZero() && r.timestamp.UnixMilli() >= 0 && (p.oldest.IsZero() || r.timestamp.Before(p.oldest)) {
+		p.oldest, p.oldestLine = r.timestamp, p.number
+	}
+	return nil
+}
+
+// noteOddLines says if the lines of the standard input were probably not meant as so many records.
+func (p *producer) noteOddLines(complete bool) {
+	if p.endsBlank && complete {
+		cli.Notef(p.out.notices, "line %d, the last one, is blank and counts as a record", p.number)
+	}
+	if p.delimiter == "" && p.document {
+		cli.Notef(p.out.notices, "each line of the input is a record: --file - writes all of it as one")
+	}
 }
 
 // noteRetention says that records were written with timestamps for which the topic deletes them at once.
-func (p *producer) noteRetention(ctx context.Context, client *kgo.Client, topic string, out *output) {
-	if p.oldest.IsZero() || out.waited != nil {
+func (p *producer) noteRetention(ctx context.Context, topic string) {
+	if p.oldest.IsZero() || p.out.waited != nil {
 		return
 	}
 	ctx, cancel := p.client.Within(ctx)
 	defer cancel()
-	if retention, deletes := describeRetention(ctx, client, topic); deletes && time.Since(p.oldest) > retention {
-		cli.Notef(out.notices, "%s %d has the timestamp %s, and retention.ms of %s is %s: the broker may delete such records at once",
-			out.unit, p.oldestLine, units.FormatTime(p.oldest), topic, units.FormatDuration(retention))
+	if retention, deletes := describeRetention(ctx, p.sender.client, topic); deletes && time.Since(p.oldest) > retention {
+		cli.Notef(p.out.notices, "%s has the timestamp %s, and retention.ms of %s is %s: the broker may delete such records at once",
+			p.out.name(p.oldestLine), units.FormatTime(p.oldest), topic, units.FormatDuration(retention))
 	}
 }

@@ -1,9 +1,10 @@
 package records
 
 import (
+	"bytes"
 	"fmt"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,6 +17,15 @@ import (
 // anyPartition in a record leaves the choice to the partitioner.
 const anyPartition = -1
 
+// lineRecord is the record of a line. A key or a value that is nil is null.
+type lineRecord struct {
+	key, value []byte
+	headers    []kgo.RecordHeader
+	timestamp  time.Time // zero: now
+	partition  int32
+	copied     bool // the line has an offset, so it is the copy of a stored record
+}
+
 // produceInput has the flags that say how a line becomes a record.
 type produceInput struct {
 	format, key, separator string
@@ -25,8 +35,13 @@ type produceInput struct {
 	hashName               string
 	set                    *pflag.FlagSet
 
-	headers []kgo.RecordHeader // headerFlags, parsed by check
-	hash    partitioner.Hash   // of hashName
+	headers    []kgo.RecordHeader // headerFlags, parsed by check
+	hash       partitioner.Hash   // of hashName
+	fixedKey   []byte             // key; nil without the flag
+	linesPlace bool               // a line may name its partition
+
+	parser jsonParser
+	last   lineRecord // the result of record
 }
 
 func (in *produceInput) register(fs *pflag.FlagSet) {
@@ -64,6 +79,10 @@ func (in *produceInput) check() error {
 	if in.hash, known = partitioner.Named(in.hashName); !known {
 		return cli.Usagef("--partitioner %s: write murmur2, crc32 or fnv1a", in.hashName)
 	}
+	if in.set.Changed("key") {
+		in.fixedKey = []byte(in.key)
+	}
+	in.linesPlace = in.json && !in.set.Changed("partition") && !in.set.Changed("partitioner")
 	for _, text := range in.headerFlags {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok {
@@ -74,37 +93,39 @@ func (in *produceInput) check() error {
 	return nil
 }
 
-// record converts a line. It returns nil for a blank line that cannot be a record. An error completes the sentence "the line has".
-func (in *produceInput) record(line string) (r *kgo.Record, err error) {
+// record converts a line. The result is valid until the next call, and as long as the line is. It is nil for a blank line that cannot
+// be a record. An error completes the sentence "the line has".
+func (in *produceInput) record(line []byte) (*lineRecord, error) {
+	r := &in.last
 	switch {
-	case in.json && strings.TrimSpace(line) == "":
+	case in.json && isBlank(line):
 		return nil, nil
 	case in.json:
-		if r, err = parseJSONRecord([]byte(line)); err != nil {
+		if err := in.parser.parse(line, r); err != nil {
 			return nil, err
 		}
-		r.Headers = slices.Concat(r.Headers, in.headers)
+		r.headers = append(r.headers, in.headers...)
 	case in.separator != "":
-		key, value, ok := strings.Cut(line, in.separator)
-		if !ok && strings.TrimSpace(line) == "" {
+		key, value, ok := bytes.Cut(line, []byte(in.separator))
+		if !ok && isBlank(line) {
 			return nil, nil
 		} else if !ok {
 			return nil, in.noSeparator()
 		}
-		r = &kgo.Record{Key: []byte(key), Value: []byte(value), Headers: in.headers}
-	case in.set.Changed("key"):
-		r = &kgo.Record{Key: []byte(in.key), Value: []byte(line), Headers: in.headers}
+		*r = lineRecord{key: key, value: value, headers: in.headers}
 	default:
-		r = &kgo.Record{Value: []byte(line), Headers: in.headers}
+		*r = lineRecord{key: in.fixedKey, value: line, headers: in.headers}
 	}
-	if !in.json || in.set.Changed("partition") || in.set.Changed("partitioner") {
-		r.Partition = in.partition
+	if !in.linesPlace {
+		r.partition = in.partition
 	}
-	if in.tombstones && len(r.Value) == 0 {
-		r.Value = nil
+	if in.tombstones && len(r.value) == 0 {
+		r.value = nil
 	}
 	return r, nil
 }
+
+func isBlank(line []byte) bool { return len(bytes.TrimSpace(line)) == 0 }
 
 func (in *produceInput) noSeparator() error {
 	return fmt.Errorf("no %q between key and value (--key-separator)", in.separator)

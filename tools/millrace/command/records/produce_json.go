@@ -20,204 +20,246 @@ import (
 
 // The errors of this file complete the sentence "the line has".
 
-var (
-	// jsonHeaderFields are the fields of a jsonHeader, jsonRecordFields those of a jsonRecord and the remaining ones of kcat -J.
-	jsonHeaderFields = []string{"key", "key_encoding", "value", "value_encoding"}
-	jsonRecordFields = slices.Concat(jsonHeaderFields, []string{"headers", "timestamp", "partition", "topic", "offset", "tstype", "broker"},
-		[]string{"key_json", "key_schema", "value_json", "value_schema"})
-	// kcatFields are kcat's names for fields of a jsonRecord.
-	kcatFields = map[string]string{"payload": "value", "ts": "timestamp"}
+// These are positions in jsonFieldNames. A header has the fields before fieldHeaders.
+const (
+	fieldKey = iota
+	fieldKeyEncoding
+	fieldValue
+	fieldValueEncoding
+	fieldHeaders
+	fieldTimestamp
+	fieldPartition
+	fieldTopic
+	fieldOffset
 )
 
-// parseJSONRecord reads a record as consume --format json, kcat -J or rpk prints it. Only the value is required. Unknown
-// fields are errors, so that a document that was meant as a value does not become an empty record.
-func parseJSONRecord(line []byte) (*kgo.Record, error) {
+// jsonFieldNames are the fields of a jsonRecord and the remaining ones of kcat -J. Read-only.
+var jsonFieldNames = [...]string{
+	fieldKey: "key", fieldKeyEncoding: "key_encoding", fieldValue: "value", fieldValueEncoding: "value_encoding",
+	fieldHeaders: "headers", fieldTimestamp: "timestamp", fieldPartition: "partition", fieldTopic: "topic", fieldOffset: "offset",
+	"tstype", "broker", "key_json", "key_schema", "value_json", "value_schema",
+}
+
+// kcatFields are kcat's names for fields of a jsonRecord. Read-only.
+var kcatFields = map[string]string{"payload": "value", "ts": "timestamp"}
+
+// jsonParser reads records as consume --format json, kcat -J or rpk prints them. Only the value is required. Unknown fields are
+// errors, so that a document that was meant as a value does not become an empty record.
+type jsonParser struct {
+	jsonScanner
+	headers []kgo.RecordHeader
+	decoded []byte // holds what was in base64
+}
+
+// parse reads a line into r, which is valid until the next call, and as long as the line is.
+func (p *jsonParser) parse(line []byte, r *lineRecord) error {
 	if !utf8.Valid(line) {
-		return nil, errors.New("bytes that are not UTF-8 (save the file as UTF-8; binary data is written in base64)")
+		return errors.New("bytes that are not UTF-8 (save the file as UTF-8; binary data is written in base64)")
 	}
-	if err := json.Unmarshal(line, new(json.RawMessage)); err != nil {
-		return nil, fmt.Errorf("no complete JSON object (%w; jq -c puts each object on one line)", err)
+	line = bytes.TrimPrefix(line, []byte(byteOrderMark)) // several files may have been joined
+	p.reset(line)
+	p.headers, p.decoded = p.headers[:0], p.decoded[:0]
+	if p.peek() != '{' && bytes.IndexByte(line, 0) < 0 {
+		return notAnObject(p.rest)
 	}
-	fields, err := jsonFields(line, jsonRecordFields)
-	if err != nil {
-		return nil, err
+	err := p.record(r)
+	if err == nil {
+		return nil
 	}
-	if fields["value"] == nil {
-		return nil, errors.New(`no field "value" (a tombstone has "value": null)`)
+	if bytes.IndexByte(line, 0) >= 0 {
+		return errors.New("NUL bytes, as UTF-16 and UTF-32 have (save the file as UTF-8; binary data is written in base64)")
 	}
-	r := &kgo.Record{Partition: anyPartition}
-	if r.Key, r.Value, err = jsonKeyAndValue(fields); err != nil {
-		return nil, err
+	if why := json.Unmarshal(line, new(json.RawMessage)); why != nil { // a mistake in the syntax explains any other
+		return fmt.Errorf("%w (%w%s)", errJSONSyntax, why, syntaxAdvice(line))
 	}
-	if r.Headers, err = jsonHeaders(fields["headers"]); err != nil {
-		return nil, err
-	}
-	if r.Timestamp, err = jsonTimestamp(fields["timestamp"]); err != nil {
-		return nil, err
-	}
-	// A line with an offset is the copy of a stored record, which keeps even a timestamp that its producer got wrong.
-	if n, err := jsonInteger(fields["timestamp"]); err == nil && units.LikeSeconds(n) && fields["offset"] == nil {
-		return nil, fmt.Errorf(`the timestamp %d, which looks like seconds instead of milliseconds since 1970 (%s is %d; a time in 1970 is written as "%s")`,
-			n, units.FormatTime(time.Unix(n, 0)), n*1000, r.Timestamp.UTC().Format(time.RFC3339Nano))
-	}
-	if raw := fields["partition"]; !isJSONNull(raw) {
-		n, err := jsonInteger(raw)
-		if r.Partition = int32(n); err != nil || n < anyPartition || n > math.MaxInt32 {
-			return nil, fmt.Errorf("the partition %.40s, which is not a number from 0", raw)
-		}
-	}
-	return r, nil
+	return err
 }
 
-// jsonInteger reads a whole number, also as exporting programs write it: 7.0 or "7".
-func jsonInteger(raw json.RawMessage) (int64, error) {
-	return strconv.ParseInt(strings.TrimSuffix(strings.Trim(string(raw), `"`), ".0"), 10, 64)
+// syntaxAdvice names a remedy for a text that is not JSON, if one is likely to help.
+func syntaxAdvice(text []byte) string {
+	d := json.NewDecoder(bytes.NewReader(text))
+	if beginsDocument(text) || d.Decode(new(json.RawMessage)) == nil && d.More() {
+		return "; jq -c puts each object on one line"
+	}
+	return ""
 }
 
-// eachJSONField calls f with the fields of an object in their order, including repeated ones. object is valid JSON.
-func eachJSONField(object []byte, f func(name string, value json.RawMessage) error) error {
-	d := json.NewDecoder(bytes.NewReader(object))
-	if first, _ := d.Token(); first != json.Delim('{') {
-		return fmt.Errorf(`%.40q instead of an object with "key" and "value" (jq -c '.[]' turns a list into lines)`, object)
+func notAnObject(text []byte) error {
+	if bytes.HasPrefix(text, []byte("[")) {
+		return fmt.Errorf(`%.40q instead of an object with "key" and "value" (jq -c '.[]' turns a list into lines)`, text)
 	}
-	for d.More() {
-		name, err := d.Token()
-		var value json.RawMessage
-		if err == nil {
-			err = d.Decode(&value)
-		}
-		if err == nil {
-			err = f(name.(string), value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return fmt.Errorf(`%.40q instead of an object with "key" and "value" (without --format json a whole line is the value)`, text)
 }
 
-// jsonFields returns the fields of an object, each of which must be known and occur once.
-func jsonFields(object []byte, known []string) (map[string]json.RawMessage, error) {
-	fields := map[string]json.RawMessage{}
-	return fields, eachJSONField(object, func(name string, value json.RawMessage) error {
-		if ours, ok := kcatFields[name]; ok {
-			name = ours
+func (p *jsonParser) record(r *lineRecord) (err error) {
+	if p.peek() != '{' {
+		return errJSONSyntax
+	}
+	var fields [len(jsonFieldNames)]jsonValue
+	switch err := p.object(fields[:]); {
+	case err != nil:
+		return err
+	case !p.atEnd():
+		return errJSONSyntax
+	case fields[fieldValue].raw == nil:
+		return errors.New(`no field "value" (a tombstone has "value": null)`)
+	}
+	*r = lineRecord{headers: p.headers, copied: fields[fieldOffset].raw != nil}
+	if r.key, r.value, err = p.keyAndValue(fields[:]); err != nil {
+		return err
+	}
+	if r.timestamp, err = jsonTimestamp(&fields[fieldTimestamp], r.copied); err != nil {
+		return err
+	}
+	r.partition, err = jsonPartition(&fields[fieldPartition])
+	return err
+}
+
+// object reads an object that may have the first len(fields) of jsonFieldNames, each once.
+func (p *jsonParser) object(fields []jsonValue) error {
+	known := jsonFieldNames[:len(fields)]
+	return p.eachField(func(name []byte) error {
+		i := slices.Index(known, string(name))
+		if i < 0 {
+			i = slices.Index(known, kcatFields[string(name)])
 		}
 		switch {
-		case !slices.Contains(known, name):
+		case i < 0:
 			return fmt.Errorf("the unknown field %.40q (the fields are %s; without --format json a whole line is the value)", name, strings.Join(known, ", "))
-		case fields[name] != nil:
-			return fmt.Errorf("the field %q twice", name)
+		case fields[i].raw != nil:
+			return fmt.Errorf("the field %q twice", known[i])
+		case i == fieldHeaders:
+			fields[i].raw = name
+			return p.readHeaders()
 		}
-		fields[name] = value
-		return nil
+		return p.value(&fields[i])
 	})
 }
 
-func jsonKeyAndValue(fields map[string]json.RawMessage) (key, value []byte, err error) {
-	if key, err = jsonData(fields["key"], fields["key_encoding"]); err == nil {
-		value, err = jsonData(fields["value"], fields["value_encoding"])
+func (p *jsonParser) keyAndValue(fields []jsonValue) (key, value []byte, err error) {
+	if key, err = p.data(&fields[fieldKey], &fields[fieldKeyEncoding]); err == nil {
+		value, err = p.data(&fields[fieldValue], &fields[fieldValueEncoding])
 	}
 	return key, value, err
 }
 
-// jsonData is the reverse of jsonBytes. JSON other than a string or null stands for its own text.
-func jsonData(raw, encoding json.RawMessage) ([]byte, error) {
-	encoded := !isJSONNull(encoding)
+// data is the reverse of jsonBytes. JSON other than a string or null stands for its own text.
+func (p *jsonParser) data(v, encoding *jsonValue) ([]byte, error) {
+	encoded := !encoding.isNull()
 	switch {
-	case encoded && string(encoding) != `"base64"`:
-		return nil, fmt.Errorf(`the encoding %.40s instead of "base64"`, encoding)
-	case isJSONNull(raw):
+	case encoded && string(encoding.text) != "base64":
+		return nil, fmt.Errorf(`the encoding %.40s instead of "base64"`, encoding.raw)
+	case v.isNull():
 		return nil, nil
-	case raw[0] != '"' && !encoded:
-		return raw, nil
-	}
-	var text string
-	if err := json.Unmarshal(raw, &text); err != nil {
-		return nil, fmt.Errorf("%.40s instead of a string in base64", raw)
-	}
-	if encoded {
-		data, err := base64.StdEncoding.DecodeString(text)
-		if err != nil {
-			return nil, fmt.Errorf("%.40s, which is not base64", raw)
-		}
-		return data, nil
-	}
-	// The decoder replaces half of a surrogate pair by U+FFFD.
-	if n := strings.Count(text, "\ufffd"); n > 0 && n > bytes.Count(raw, []byte("\ufffd"))+bytes.Count(bytes.ToLower(raw), []byte(`\ufffd`)) {
+	case !v.isString() && encoded:
+		return nil, fmt.Errorf("%.40s instead of a string in base64", v.raw)
+	case !v.isString():
+		return v.raw, nil
+	case v.halfPair:
 		return nil, errors.New(`half of a surrogate pair in a \u escape (binary data is written in base64)`)
+	case !encoded:
+		return v.text, nil
 	}
-	return []byte(text), nil
+	start := len(p.decoded)
+	var err error
+	if p.decoded, err = base64.StdEncoding.AppendDecode(slices.Grow(p.decoded, 1), v.text); err != nil { // nil would be a tombstone
+		return nil, fmt.Errorf("%.40s, which is not base64", v.raw)
+	}
+	return p.decoded[start:], nil
 }
 
-func isJSONNull(raw json.RawMessage) bool { return raw == nil || string(raw) == "null" }
+var errJSONHeaders = errors.New(`headers that are neither {"NAME": "VALUE"} nor [{"key": "NAME", "value": "VALUE"}]`)
 
-// jsonHeaders reads a list of jsonHeader, an object, or kcat's list in which keys and values alternate.
-func jsonHeaders(raw json.RawMessage) (headers []kgo.RecordHeader, err error) {
-	add := func(key string, raw json.RawMessage) error {
-		value, err := jsonData(raw, nil)
-		headers = append(headers, kgo.RecordHeader{Key: key, Value: value})
+// readHeaders reads a list of jsonHeader, an object, or kcat's list in which keys and values alternate.
+func (p *jsonParser) readHeaders() error {
+	switch p.peek() {
+	case '{':
+		return p.eachField(p.headerValue)
+	case '[':
+		return p.eachElement(']', p.header)
+	}
+	var v jsonValue
+	if p.value(&v) != nil || !v.isNull() {
+		return errJSONHeaders
+	}
+	return nil
+}
+
+// header reads a header of a list.
+func (p *jsonParser) header() error {
+	if p.peek() != '{' {
+		var key jsonValue
+		if p.value(&key) != nil || !key.isString() || !p.take(',') {
+			return errJSONHeaders
+		}
+		return p.headerValue(key.text)
+	}
+	var fields [fieldHeaders]jsonValue
+	if err := p.object(fields[:]); err != nil {
 		return err
 	}
-	if isJSONNull(raw) {
-		return nil, nil
-	}
-	if raw[0] == '{' {
-		err := eachJSONField(raw, add)
-		return headers, err
-	}
-	malformed := errors.New(`headers that are neither {"NAME": "VALUE"} nor [{"key": "NAME", "value": "VALUE"}]`)
-	var list []json.RawMessage
-	if json.Unmarshal(raw, &list) != nil {
-		return nil, malformed
-	}
-	for len(list) > 0 && err == nil {
-		var key string
-		switch {
-		case list[0][0] == '{':
-			var header kgo.RecordHeader
-			header, err = parseJSONHeader(list[0])
-			headers, list = append(headers, header), list[1:]
-		case len(list) > 1 && list[0][0] == '"' && json.Unmarshal(list[0], &key) == nil:
-			err, list = add(key, list[1]), list[2:]
-		default:
-			err = malformed
-		}
-	}
-	return headers, err
-}
-
-func parseJSONHeader(object []byte) (kgo.RecordHeader, error) {
-	fields, err := jsonFields(object, jsonHeaderFields)
-	if err != nil {
-		return kgo.RecordHeader{}, err
-	}
-	key, value, err := jsonKeyAndValue(fields)
+	key, value, err := p.keyAndValue(fields[:])
 	if err == nil && key == nil {
 		err = errors.New("a header without a key")
 	}
-	return kgo.RecordHeader{Key: string(key), Value: value}, err
+	p.headers = append(p.headers, kgo.RecordHeader{Key: string(key), Value: value})
+	return err
+}
+
+// headerValue reads the value of the header with that key.
+func (p *jsonParser) headerValue(key []byte) error {
+	var v jsonValue
+	if err := p.value(&v); err != nil {
+		return err
+	}
+	value, err := p.data(&v, &jsonValue{})
+	p.headers = append(p.headers, kgo.RecordHeader{Key: string(key), Value: value})
+	return err
+}
+
+// jsonInteger reads a whole number, also as exporting programs write it: 7.0 or "7".
+func jsonInteger(v *jsonValue) (int64, error) {
+	digits := v.raw
+	if v.isString() {
+		digits = v.text
+	}
+	return strconv.ParseInt(string(bytes.TrimSuffix(digits, []byte(".0"))), 10, 64)
+}
+
+func jsonPartition(v *jsonValue) (int32, error) {
+	if v.isNull() {
+		return anyPartition, nil
+	}
+	n, err := jsonInteger(v)
+	if err != nil || n < anyPartition || n > math.MaxInt32 {
+		return 0, fmt.Errorf("the partition %.40s, which is not a number from 0", v.raw)
+	}
+	return int32(n), nil
 }
 
 // timestampMax is the latest timestamp in milliseconds that the client can send, which counts in nanoseconds.
 const timestampMax = math.MaxInt64 / int64(time.Millisecond)
 
 // jsonTimestamp reads milliseconds since 1970, where -1 is Kafka's "no timestamp", or a string with a time. Without either it
-// returns zero, which makes the client take the current time.
-func jsonTimestamp(raw json.RawMessage) (time.Time, error) {
-	if isJSONNull(raw) {
+// returns zero, which makes the client take the current time. A copied record keeps even a timestamp that its producer got wrong.
+func jsonTimestamp(v *jsonValue, copied bool) (time.Time, error) {
+	if v.isNull() {
 		return time.Time{}, nil
 	}
-	millis, err := jsonInteger(raw)
-	if text := ""; err != nil && json.Unmarshal(raw, &text) == nil {
+	millis, err := jsonInteger(v)
+	if err == nil && !copied && units.LikeSeconds(millis) {
+		return time.Time{}, fmt.Errorf(`the timestamp %d, which looks like seconds instead of milliseconds since 1970 (%s is %d; a time in 1970 is written as "%s")`,
+			millis, units.FormatTime(time.Unix(millis, 0)), millis*1000, time.UnixMilli(millis).UTC().Format(time.RFC3339Nano))
+	}
+	if err != nil && v.isString() {
 		var t time.Time
-		if t, _, err = units.Time(text, time.Now()); err != nil {
+		if t, _, err = units.Time(string(v.text), time.Now()); err != nil {
 			return t, fmt.Errorf("a timestamp that cannot be read (%w)", err)
 		}
 		millis = t.UnixMilli()
 	}
 	if err != nil || millis < -timestampMax || millis > timestampMax {
-		return time.Time{}, fmt.Errorf("the timestamp %.40s instead of milliseconds since 1970", raw)
+		return time.Time{}, fmt.Errorf("the timestamp %.40s instead of milliseconds since 1970", v.raw)
 	}
 	return time.UnixMilli(millis), nil
 }

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -12,10 +13,18 @@ import (
 )
 
 var jsonLines = map[string]string{
-	`{"key": 7, "value": {"a": [1, 2.50]}}`:                                `"7" "{\"a\": [1, 2.50]}" []`,
-	`{"value": "v", "headers": {"b": "1", "a": null, "b": 2}}`:             `"" "v" [{"b" "1"} {"a" ""} {"b" "2"}]`,
-	`{"ts": 5.0, "partition": "1", "headers": ["a", "1"], "payload": "v"}`: `"" "v" [{"a" "1"}]`,
-	`{"value": "\ud83d\udd11\uFFFD", "timestamp": "2026-12-26T13:00Z"}`:    `"" "🔑` + "\ufffd" + `" []`,
+	"\ufeff" + `{"v\u0061lue":"a\"\\\/\n","key":["]\"",{}],"headers":null}`: `"[\"]\\\"\",{}]" "a\"\\/\n" []`,
+	`{"key": 7, "value": {"a": [1, 2.50]}}`:                                 `"7" "{\"a\": [1, 2.50]}" []`,
+	`{"value": "v", "headers": {"b": "1", "a": null, "b": 2}}`:              `"" "v" [{"b" "1"} {"a" ""} {"b" "2"}]`,
+	`{"ts": 5.0, "partition": "1", "headers": ["a", "1"], "payload": "v"}`:  `"" "v" [{"a" "1"}]`,
+	`{"value": "\ud83d\udd11\uFFFD", "timestamp": "2026-12-26T13:00Z"}`:     `"" "🔑` + "\ufffd" + `" []`,
+}
+
+// parseJSONRecord returns the record that the client would get for a line.
+func parseJSONRecord(line []byte) (*kgo.Record, error) {
+	var r lineRecord
+	err := new(jsonParser).parse(line, &r)
+	return &kgo.Record{Key: r.key, Value: r.value, Headers: r.headers, Timestamp: r.timestamp, Partition: r.partition}, err
 }
 
 func TestJSONLinesAsPeopleWriteThem(t *testing.T) {
@@ -30,6 +39,15 @@ func TestJSONLinesAsPeopleWriteThem(t *testing.T) {
 	for _, c := range [][2]string{
 		{`{`, "jq -c"},
 		{`[{"value": 1}]`, "turns a list into lines"},
+		{`{"value": 1} {"value": 2}`, "jq -c"},
+		{`{"value": "cut`, "(unexpected end of JSON input)"},
+		{`{"value": 01}`, "no complete JSON object"},
+		{`{"value": [1,]}`, "no complete JSON object"},
+		{`{"value": 1,}`, "no complete JSON object"},
+		{`{"value": "\x"}`, "no complete JSON object"},
+		{"{\"value\": \"\t\"}", "no complete JSON object"},
+		{"{\x00}\x00", "UTF-16"},
+		{`plain`, "a whole line is the value"},
 		{`{"id": 1}`, `unknown field "id"`},
 		{`{"key": "k"}`, "tombstone"},
 		{`{"value": 1, "payload": 2}`, "twice"},
@@ -49,13 +67,15 @@ func TestJSONLinesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// FuzzJSONRecord checks that any bytes survive the way through JSON, and that any line is read without a panic.
+// FuzzJSONRecord checks that any bytes survive the way through JSON, and that the parser takes for JSON what encoding/json does.
 func FuzzJSONRecord(f *testing.F) {
 	for line := range jsonLines {
 		f.Add([]byte(line), []byte("\xff\\ufffd\u2028"))
 	}
 	f.Fuzz(func(t *testing.T, a, b []byte) {
-		_, _ = parseJSONRecord(a)
+		if _, err := parseJSONRecord(a); err == errJSONSyntax || err == nil && !json.Valid(bytes.TrimPrefix(a, []byte(byteOrderMark))) {
+			t.Errorf("encoding/json judges %q otherwise: %v", a, err)
+		}
 		a, b = append([]byte{}, a...), append([]byte{}, b...)
 		want := &kgo.Record{Key: a, Value: b, Timestamp: time.UnixMilli(int64(len(a))), Headers: []kgo.RecordHeader{{Key: string(b), Value: a}, {Key: string(a)}}}
 		line, err := json.Marshal(newJSONRecord(want))

@@ -11,13 +11,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/millrace/cli"
+	"millrace/engine/batch"
 	"millrace/tools/millrace/command/connect"
 )
 
 const (
-	batchBytesDefault = 1_000_012 // the client's default
-	batchBytesMax     = 2 * cli.LineMax
+	batchBytesDefault = 1_000_012  // the client's default
+	requestBytes      = 1 << 20    // as in Java; the client would copy a larger request many times while its buffer grows
+	requestBytesMax   = 1 << 30    // the most that the client can send
+	limitDefault      = 1<<20 + 12 // max.message.bytes, unless a broker or a topic sets it
 
 	// These are upper bounds for the bytes that the encoding adds to keys, values and headers.
 	batchOverhead, recordOverhead, headerOverhead = 70, 36, 10
@@ -39,33 +41,30 @@ func describeSizeLimit(ctx context.Context, client *kgo.Client, topic string) si
 	return sizeLimit(n)
 }
 
-// batchSize returns the size of the client's largest batch. It is not below the default, because the broker checks a batch
-// after its compression, and the client before.
-func (l sizeLimit) batchSize() int32 { return int32(min(max(l, batchBytesDefault), batchBytesMax)) }
+// batchSize returns the size up to which the client fills a batch, before its compression.
+func (l sizeLimit) batchSize() int { return int(min(cmp.Or(l, batchBytesDefault), batchBytesDefault)) }
 
-// belowBatchSize reports whether the client would fill batches beyond the limit, unless it is flushed before.
-func (l sizeLimit) belowBatchSize() bool { return l > 0 && l < batchBytesDefault }
-
-// holds reports whether a batch with records of that size is certain to be accepted.
-func (l sizeLimit) holds(size int) bool {
-	return batchOverhead+size <= int(min(cmp.Or(l, batchBytesDefault), batchBytesMax))
-}
+// recordsSize returns how many bytes the records of a batch may have after their compression.
+func (l sizeLimit) recordsSize() int { return int(cmp.Or(l, limitDefault)) - batch.HeaderSize }
 
 // refusal explains MESSAGE_TOO_LARGE for a record.
 func (l sizeLimit) refusal(r *kgo.Record) string {
-	size := recordBytesMax(r) - recordOverhead - len(r.Headers)*headerOverhead
+	size := dataBytes(r.Key, r.Value, r.Headers)
 	if l == 0 {
-		return fmt.Sprintf("the record has %d bytes; max.message.bytes of %s is unknown, because the topic is new or may not be described, so batches of up to %d bytes are sent",
-			size, r.Topic, batchBytesDefault)
+		return fmt.Sprintf("the record has %d bytes; max.message.bytes of %s is unknown, because the topic is new or may not be described", size, r.Topic)
 	}
-	return fmt.Sprintf("the record has %d bytes, and max.message.bytes of %s is %d, which includes about 70 bytes for the batch", size, r.Topic, l)
+	return fmt.Sprintf("the record has %d bytes, and max.message.bytes of %s is %d, which counts them after --compression, with about 70 more for the batch", size, r.Topic, l)
 }
 
-// recordBytesMax returns an upper bound for the size of a record in a batch.
-func recordBytesMax(r *kgo.Record) int {
-	n := recordOverhead + len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		n += headerOverhead + len(h.Key) + len(h.Value)
+// bytesMax returns an upper bound for the size of a record in a batch.
+func (r *lineRecord) bytesMax() int {
+	return recordOverhead + len(r.headers)*headerOverhead + dataBytes(r.key, r.value, r.headers)
+}
+
+func dataBytes(key, value []byte, headers []kgo.RecordHeader) int {
+	n := len(key) + len(value)
+	for _, h := range headers {
+		n += len(h.Key) + len(h.Value)
 	}
 	return n
 }

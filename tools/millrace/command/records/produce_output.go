@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,23 +18,24 @@ import (
 	"millrace/tools/millrace/internal/partitioner"
 )
 
-// output counts what became of the records of produce. Its methods may be called from the client's goroutines.
+// output counts what became of the records of produce. The client's goroutines call done and the methods for partitions.
 type output struct {
-	w        io.Writer
-	notices  io.Writer
-	unit     string // what the numbers of records count: lines, arguments or files
-	newTopic bool   // the topic did not exist before the first record
-	verbose  bool
-	limit    sizeLimit
-	reasons  *refusals
-	sent     sync.WaitGroup // records without an answer
+	w         io.Writer
+	notices   io.Writer
+	newTopic  bool // the topic did not exist before the first record
+	verbose   bool
+	limit     sizeLimit
+	reasons   *refusals
+	anyFailed atomic.Bool // spares the command's goroutine the lock for each record
 
 	// Only the command's goroutine uses these.
-	stopped int   // the first line that was not sent because of a failure; 0 if there is none
-	waited  error // why a flush has ended without all responses
+	places  []place // ordered by their numbers
+	begun   int     // records that were passed to the client
+	shrunk  bool    // the notice of noteShrunk was printed
+	stopped int     // the first line that was not sent because of a failure; 0 if there is none
+	waited  error   // why a flush has ended without all responses
 
 	mu        sync.Mutex // guards the rest
-	begun     int
 	acked     int
 	failed    int
 	first     error // of the earliest line that has failed
@@ -42,17 +45,24 @@ type output struct {
 	kept      partitioner.Evidence // of the records that went to the partitions which their lines name
 }
 
-// begin counts the record of a line that is about to be sent, and returns the function that takes its result.
-func (o *output) begin(line int) func(*kgo.Record, error) {
-	o.sent.Add(1)
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.begun++
-	return func(r *kgo.Record, err error) { o.done(line, r, err) }
+// place names the records from a number on. The lines, arguments and files of a run are numbered together, from 1.
+type place struct {
+	first int
+	name  func(offset int) string // of the record with the number first+offset
 }
 
+// name returns what a user calls the record with a number.
+func (o *output) name(number int) string {
+	for _, p := range slices.Backward(o.places) {
+		if p.first <= number {
+			return p.name(number - p.first)
+		}
+	}
+	return ""
+}
+
+// done takes the result of the record with a number.
 func (o *output) done(line int, r *kgo.Record, err error) {
-	defer o.sent.Done()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err != nil {
@@ -71,6 +81,7 @@ func (o *output) done(line int, r *kgo.Record, err error) {
 // fail counts a record that was not written. The caller holds mu.
 func (o *output) fail(line int, r *kgo.Record, err error) {
 	o.failed++
+	o.anyFailed.Store(true)
 	earliest := o.first == nil || line < o.firstLine
 	if earliest {
 		o.firstLine = line
@@ -88,10 +99,20 @@ func (o *output) fail(line int, r *kgo.Record, err error) {
 }
 
 // hasFailed reports whether a record has failed, or was waited for in vain.
-func (o *output) hasFailed() bool {
+func (o *output) hasFailed() bool { return o.anyFailed.Load() || o.waited != nil }
+
+func (o *output) acknowledged() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.failed > 0 || o.waited != nil
+	return o.acked
+}
+
+// noteShrunk prints a notice for the first record that was compressed otherwise than --compression says.
+func (o *output) noteShrunk(number int) {
+	if !o.shrunk {
+		o.shrunk = true
+		cli.Notef(o.notices, "%s fits max.message.bytes only with more compression than --compression gives: such records are written with zstd or gzip", o.name(number))
+	}
 }
 
 // missingPartition prints a notice for the first record that names a partition that the topic does not have.
@@ -129,16 +150,16 @@ func (o *output) result() error {
 	fmt.Fprintf(o.notices, "%d record(s) acknowledged\n", o.acked)
 	var all []error
 	if o.failed > 0 {
-		all = append(all, fmt.Errorf("%d record(s) failed: %s %d: %w", o.failed, o.unit, o.firstLine, o.first))
+		all = append(all, fmt.Errorf("%d record(s) failed: %s: %w", o.failed, o.name(o.firstLine), o.first))
 	}
 	if o.failed > 0 && o.lastAcked > o.firstLine {
-		all = append(all, fmt.Errorf("later records were already on their way, and some up to %s %d were written", o.unit, o.lastAcked))
+		all = append(all, fmt.Errorf("later records were already on their way, and some up to %s were written", o.name(o.lastAcked)))
 	}
 	if n := o.begun - o.acked - o.failed; n > 0 {
 		all = append(all, fmt.Errorf("%d record(s) had no response yet: they may or may not have been written", n))
 	}
 	if o.stopped > 0 {
-		all = append(all, fmt.Errorf("%s %d and the rest were not sent", o.unit, o.stopped))
+		all = append(all, fmt.Errorf("%s and the rest were not sent", o.name(o.stopped)))
 	}
 	return errors.Join(all...)
 }

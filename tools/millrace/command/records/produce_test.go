@@ -13,11 +13,15 @@ import (
 	"millrace/tools/millrace/cli"
 )
 
+func eachLine(ctx context.Context, in io.Reader, f func(line string) error) error {
+	return (&lineReader{notices: io.Discard}).each(ctx, in, func(line []byte) error { return f(string(line)) })
+}
+
 // TestInterruptEndsTheInput: also when it comes while a record is handed over and the next line waits.
 func TestInterruptEndsTheInput(t *testing.T) {
 	for range 100 {
 		ctx, cancel := context.WithCancel(t.Context())
-		err := eachLine(ctx, strings.NewReader(strings.Repeat("line\n", 1000)), "", io.Discard, func(string) error {
+		err := eachLine(ctx, strings.NewReader(strings.Repeat("line\n", 1000)), func(string) error {
 			cancel()
 			for range 100 {
 				runtime.Gosched() // the reader hears of it first
@@ -56,7 +60,7 @@ func TestLinesAsFilesHaveThem(t *testing.T) {
 		{"stop\n", nil, "line 1 of the input has a reason: nothing was sent"},
 	} {
 		var got []string
-		err := eachLine(t.Context(), strings.NewReader(c.input), "", io.Discard, func(line string) error {
+		err := eachLine(t.Context(), strings.NewReader(c.input), func(line string) error {
 			if line == "stop" {
 				return errors.New("a reason")
 			}
@@ -89,7 +93,7 @@ func TestProduceEndsWhenItIsInterrupted(t *testing.T) {
 	defer func() { _ = keyboard.Close() }()
 	var got []string
 	go func() { _, _ = io.WriteString(keyboard, "one\ntwo\n") }()
-	err := eachLine(ctx, in, "", io.Discard, func(line string) error {
+	err := eachLine(ctx, in, func(line string) error {
 		if got = append(got, line); line == "two" {
 			interrupt()
 		}
@@ -98,7 +102,7 @@ func TestProduceEndsWhenItIsInterrupted(t *testing.T) {
 	if err == nil || !strings.HasPrefix(err.Error(), "interrupted") || len(got) != 2 {
 		t.Errorf("read %q, %v", got, err)
 	}
-	err = eachLine(t.Context(), strings.NewReader(strings.Repeat("x", cli.LineMax+1)), "", io.Discard, func(string) error { return nil })
+	err = eachLine(t.Context(), strings.NewReader(strings.Repeat("x", cli.LineMax+1)), func(string) error { return nil })
 	if err == nil || !strings.Contains(err.Error(), "16 MiB") {
 		t.Errorf("a long line: %v", err)
 	}
@@ -110,7 +114,7 @@ func TestAShortFirstLineIsNotHeldBack(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var got string
-	if err := eachLine(ctx, in, "", io.Discard, func(line string) error { got = line; return typed.Close() }); err != nil || got != "a" {
+	if err := eachLine(ctx, in, func(line string) error { got = line; return typed.Close() }); err != nil || got != "a" {
 		t.Errorf("%q, %v", got, err)
 	}
 }
