@@ -26,7 +26,7 @@ var clientTable = table[clients.Row, clients.Row]{
 		row := *c
 		row.ClientID, row.User, row.Topics = display(c.ClientID), display(c.User), slices.Clone(c.Topics)
 		for i := range row.Topics {
-			row.Topics[i].Name = display(row.Topics[i].Name)
+			row.Topics[i].Name = displayTopic(row.Topics[i].Name)
 		}
 		return row
 	},

@@ -20,9 +20,7 @@ var producerTable = table[producers.Producer, producers.Producer]{
 	},
 	row: func(p *producers.Producer) producers.Producer {
 		row := *p
-		for _, name := range []*string{&row.ClientID, &row.User, &row.Topic} {
-			*name = display(*name)
-		}
+		row.ClientID, row.User, row.Topic = display(p.ClientID), display(p.User), displayTopic(p.Topic)
 		return row
 	},
 }

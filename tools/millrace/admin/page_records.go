@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -96,18 +97,24 @@ const defaultRecordRows = 20
 
 // recordsQuery reads the parameters of /page/records.
 func recordsQuery(query url.Values) (q records.Query, err error) {
-	q = records.Query{Topic: query.Get("topic"), Uncommitted: query.Has("uncommitted"), Whole: query.Has("whole")}
-	q.Keep = recordFilter(query.Get("q"), query.Has("key"), query.Get("letters"))
+	q = records.Query{Topic: query.Get("topic"), Uncommitted: query.Has("uncommitted"), Whole: query.Has("whole"), ByOffset: query.Has("by_offset")}
+	search := newSearch(query.Get("q"))
+	q.Keep = recordFilter(search, query.Has("key"), query.Get("letters"))
 	if query.Has("key") {
 		q.KeepDecoded = []schemas.Part{schemas.Key}
-	} else if query.Has("q") {
-		q.KeepDecoded = []schemas.Part{schemas.Key, schemas.Value}
+	} else if search != nil {
+		q.KeepDecoded, q.Find = []schemas.Part{schemas.Key, schemas.Value}, search.index
 	}
 	if q.Rows, err = number(query, "rows", defaultRecordRows); err != nil || q.Rows < 1 || q.Rows > records.RowsMax {
 		return q, fmt.Errorf("rows takes a number from 1 to %d", records.RowsMax)
 	}
 	if q.First, q.Count, err = partitionRange(query.Get("partition")); err != nil {
 		return q, err
+	}
+	if query.Has("pin") {
+		if err := q.Pin.UnmarshalText([]byte(query.Get("pin"))); err != nil {
+			return q, fmt.Errorf("pin: %w", err)
+		}
 	}
 	positions := 0
 	for name, cursor := range map[string]*records.Cursor{"before": &q.Before, "after": &q.After, "since": &q.Since} {
@@ -123,7 +130,7 @@ func recordsQuery(query url.Values) (q records.Query, err error) {
 			positions++
 			n, err := strconv.ParseUint(query.Get(name), 10, 63)
 			if err != nil {
-				return q, fmt.Errorf("%s takes a number that is not negative", name)
+				return q, fmt.Errorf("an offset or a timestamp is a number from 0 to %d, and %.50q is not", math.MaxInt64, query.Get(name))
 			}
 			*value = new(int64(n))
 		}

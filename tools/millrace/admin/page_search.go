@@ -13,36 +13,83 @@ import (
 	"millrace/engine/batch"
 )
 
-// recordFilter selects the records that contain a text or have it as their key, and the dead letters of the group with an id.
-// Either may be empty. The filter is for one goroutine.
-func recordFilter(text string, isKey bool, group string) func(key, value []byte, headers []batch.RecordHeader) bool {
+// search is a text that the user looks for. It is for one goroutine.
+type search struct {
+	keys []string // the whole keys that the text can mean
+	// exact is the text without the spaces around it, wanted is that after appendFolded, and compact is that after withoutLayout.
+	exact, wanted, compact []byte
+	// binary has the bytes for which the text stands if it is hex. They are looked for only in binary data.
+	binary []byte
+	folded []byte // a buffer
+}
+
+// newSearch returns nil for a text that is blank.
+func newSearch(text string) *search {
 	trimmed := strings.TrimSpace(text)
-	if trimmed == "" && group == "" {
+	if trimmed == "" {
+		return nil
+	}
+	s := &search{exact: []byte(trimmed), wanted: appendFolded(nil, []byte(trimmed))}
+	s.keys = []string{text, trimmed, `"` + trimmed + `"`} // the last is a string that has been decoded
+	s.compact = withoutLayout(s.wanted)
+	if b, err := hex.DecodeString(strings.Join(strings.Fields(strings.TrimPrefix(trimmed, "0x")), "")); err == nil && len(b) > 0 {
+		s.binary = b
+	}
+	return s
+}
+
+// isKey reports whether the text is a whole key, or the hex of one.
+func (s *search) isKey(key []byte) bool {
+	return slices.ContainsFunc(s.keys, func(k string) bool { return k == string(key) }) || bytes.Equal(key, s.binary) && isBinary(key)
+}
+
+// index returns the index in b of a hit, or -1.
+func (s *search) index(b []byte) int {
+	if i := bytes.Index(b, s.exact); i >= 0 {
+		return i
+	}
+	// A short number such as 1234 is rarely meant as hex, and its bytes are in much binary data by chance.
+	if len(s.binary) > 0 && (len(s.exact) > len("123456") || len(s.exact) > 2*len(s.binary) || len(b) == len(s.binary)) {
+		if i := bytes.Index(b, s.binary); i >= 0 && isBinary(b) {
+			return i
+		}
+	}
+	s.folded = appendFolded(s.folded[:0], b)
+	i := bytes.Index(s.folded, s.wanted)
+	if i < 0 && len(s.compact) < len(s.wanted) {
+		i = bytes.Index(s.folded, s.compact)
+	}
+	if i < 0 {
+		return -1
+	}
+	return unfoldedIndex(b, i)
+}
+
+// isBinary reports whether b has bytes that text has not.
+func isBinary(b []byte) bool {
+	return !utf8.Valid(b) || bytes.ContainsFunc(b, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) })
+}
+
+// recordFilter selects the records that have a hit of a search or have it as their key, and the dead letters of the group with an id.
+// The search may be nil, and the id empty.
+func recordFilter(s *search, isKey bool, group string) func(key, value []byte, headers []batch.RecordHeader) bool {
+	if s == nil && group == "" {
 		return nil
 	}
 	ofGroup := func(h batch.RecordHeader) bool {
 		return h.Key == deadLetterGroupHeader && groupID(string(h.Value)) == group
 	}
-	keys := []string{text, trimmed, `"` + trimmed + `"`} // the last is a string that has been decoded
-	wanted, exact := appendFolded(nil, []byte(trimmed)), []byte(trimmed)
-	compact := withoutLayout(wanted)
-	var folded []byte
-	hasText := func(b []byte) bool {
-		if bytes.Contains(b, exact) {
-			return true
-		}
-		folded = appendFolded(folded[:0], b)
-		return bytes.Contains(folded, wanted) || len(compact) < len(wanted) && bytes.Contains(folded, compact)
-	}
-	inHeader := func(h batch.RecordHeader) bool { return hasText([]byte(h.Key)) || hasText(h.Value) }
+	inHeader := func(h batch.RecordHeader) bool { return s.index([]byte(h.Key)) >= 0 || s.index(h.Value) >= 0 }
 	return func(key, value []byte, headers []batch.RecordHeader) bool {
 		switch {
 		case group != "" && !slices.ContainsFunc(headers, ofGroup):
 			return false
+		case s == nil:
+			return true
 		case isKey:
-			return slices.ContainsFunc(keys, func(k string) bool { return k == string(key) })
+			return s.isKey(key)
 		default:
-			return hasText(key) || hasText(value) || slices.ContainsFunc(headers, inHeader)
+			return s.index(key) >= 0 || s.index(value) >= 0 || slices.ContainsFunc(headers, inHeader)
 		}
 	}
 }
@@ -77,6 +124,17 @@ func appendFolded(out, text []byte) []byte {
 		text = text[size:]
 	}
 	return out
+}
+
+// unfoldedIndex returns the index in text of the character that appendFolded puts at an index.
+func unfoldedIndex(text []byte, folded int) (i int) {
+	var buffer [utf8.UTFMax]byte
+	for folded > 0 {
+		_, size := nextCharacter(text[i:])
+		folded -= len(appendFolded(buffer[:0], text[i:i+size]))
+		i += size
+	}
+	return i
 }
 
 // nextCharacter reads an escape, a pair of them, or UTF-8.

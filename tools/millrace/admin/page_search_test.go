@@ -25,14 +25,36 @@ func TestRecordFilter(t *testing.T) {
 		"shipped": true, " shipped ": true, "MÜLLER 👍": true, `m\u00FCller`: true, `\u00f`: true, "köln": true, "Customer-7": true, "\ufffd": false, "sent": false,
 		`"status": "shipped"`: true, `{  "status": "SHIPPED",  "name": "Mü`: true, `"status": "SHIP PED"`: false, `, "name`: false,
 	} {
-		if recordFilter(text, false, "")([]byte(key), []byte(value), nil) != want {
+		if recordFilter(newSearch(text), false, "")([]byte(key), []byte(value), nil) != want {
 			t.Errorf("the text %q: want %t", text, want)
 		}
 	}
 	for text, want := range map[string]bool{key: true, " " + key: true, "customer-7": false, "CUSTOMER-71": false, "SHIPPED": false} {
-		if recordFilter(text, true, "")([]byte(key), []byte(value), nil) != want {
+		if recordFilter(newSearch(text), true, "")([]byte(key), []byte(value), nil) != want {
 			t.Errorf("the key %q: want %t", text, want)
 		}
+	}
+}
+
+func TestWhereASearchHits(t *testing.T) {
+	for _, c := range []struct {
+		text, data string
+		want       int
+	}{
+		{"END", `M\u00fcller İ \ud83d\udc4d the end`, 32},
+		{"de ad", "\x00\xde\xad", 1},
+		{"0xDEAD", "\x00\xde\xad", 1},
+		{"00dead01", "\xff\x00\xde\xad\x01", 1},
+		{"07", "\x07", 0},
+		{"1234", "\x00\x12\x34", -1},
+		{"41 42", "AB", -1},
+	} {
+		if got := newSearch(c.text).index([]byte(c.data)); got != c.want {
+			t.Errorf("%q in %q: %d, want %d", c.text, c.data, got, c.want)
+		}
+	}
+	if !newSearch("00 ff").isKey([]byte{0, 255}) || newSearch("41").isKey([]byte("A")) || newSearch("key").isKey(nil) {
+		t.Error("hex must stand for a binary key, and for no other")
 	}
 }
 

@@ -4,18 +4,22 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"millrace/internal/printable"
 )
 
 // rowsMax and textBytesMax bound a response to the page, whatever the cluster holds.
 const (
-	rowsMax      = 50
-	textBytesMax = 200
+	rowsMax       = 50
+	textBytesMax  = 200
+	topicBytesMax = 249 // Kafka's limit
 )
 
 // table describes how a list of T is searched, sorted and shown in rows of type R.
@@ -92,7 +96,7 @@ func number(query url.Values, name string, otherwise int) (int, error) {
 	}
 	n, err := strconv.Atoi(query.Get(name))
 	if err != nil || n < 0 {
-		return 0, badRequest{fmt.Errorf("%s takes a number that is not negative", name)}
+		return 0, badRequest{fmt.Errorf("%s takes a number from 0 to %d", name, math.MaxInt)}
 	}
 	return n, nil
 }
@@ -104,18 +108,31 @@ func by[T any, K cmp.Ordered](key func(*T) K) func(a, b *T) int {
 
 func contains(text, search string) bool { return strings.Contains(strings.ToLower(text), search) }
 
-// display makes a client's text fit for a cell. It shortens the text, and replaces bytes that are not UTF-8 and characters
+// display makes a client's text fit for a cell. It shortens the text, and escapes bytes that are not UTF-8 and characters
 // that are invisible or change the direction of writing.
-func display(text string) string {
+func display(text string) string { return displayUpTo(text, textBytesMax) }
+
+// displayTopic is display for a topic that a client has named. It leaves each legal name whole, so that a link can be made of it.
+func displayTopic(name string) string { return displayUpTo(name, topicBytesMax) }
+
+// emoji matches a flag or a joined emoji at the beginning of a text. Its invisible characters are a part of one picture.
+var emoji = regexp.MustCompile(`^(?:[\x{1f1e6}-\x{1f1ff}]{2}|\x{1f3f4}[\x{e0030}-\x{e007a}]{3,6}\x{e007f}|` +
+	`\p{So}[\x{fe0f}\p{Sk}]?(?:\x{200d}\p{So}[\x{fe0f}\p{Sk}]?){1,4})`)
+
+func displayUpTo(text string, most int) string {
 	var b strings.Builder
-	for _, r := range text {
-		if !unicode.IsGraphic(r) {
-			r = utf8.RuneError
+	for text != "" {
+		shown := emoji.FindString(text)
+		size := len(shown)
+		if size == 0 {
+			_, size = utf8.DecodeRuneInString(text)
+			shown = printable.Escape(text[:size])
 		}
-		if b.Len()+utf8.RuneLen(r) > textBytesMax {
+		if b.Len()+len(shown) > most {
 			return b.String() + "…"
 		}
-		b.WriteRune(r)
+		b.WriteString(shown)
+		text = text[size:]
 	}
 	return b.String()
 }

@@ -83,6 +83,18 @@ func TestGroupsOfATopicHaveTheirLagInThatTopic(t *testing.T) {
 	}
 }
 
+func TestDisplayKeepsEmojiAndEscapesTheInvisible(t *testing.T) {
+	const family, scotland = "👨\u200d👩\u200d👧", "🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f"
+	almostFull := strings.Repeat("x", textBytesMax-5)
+	for text, want := range map[string]string{
+		family + scotland: family + scotland, "a\u200db\U000e0067": `a\u200db\U000e0067`, "caf\xe9\x00": `caf\xe9\x00`, almostFull + "🇩🇪": almostFull + "…",
+	} {
+		if got := display(text); got != want {
+			t.Errorf("%q becomes %q, want %q", text, got, want)
+		}
+	}
+}
+
 func FuzzDisplay(f *testing.F) {
 	for _, name := range []string{"", "plain", "größe 消费", "a\u202eb", "\xff\n", strings.Repeat("é", 300)} {
 		f.Add(name)

@@ -141,9 +141,16 @@ func (s *scan) fill(ctx context.Context, row Record, r *batch.Record) Record {
 	z, headers := s.sizes, firstHeaders(nil, r.Headers, headersSearched)
 	record := s.forSchemas(r, headers)
 	row.Key, row.Value, row.HeaderCount = s.field(ctx, schemas.Key, record, z.key), s.field(ctx, schemas.Value, record, z.value), r.Headers.Count
+	header := func(h batch.RecordHeader) Header {
+		return Header{s.fieldOf(append([]byte{}, h.Key...), z.header), s.fieldOf(h.Value, z.header)}
+	}
 	for _, h := range headers[:min(len(headers), z.headers)] {
-		key := &Field{Data: []byte(h.Key[:min(len(h.Key), z.header)]), Size: len(h.Key)}
-		row.Headers = append(row.Headers, Header{key, fieldOf(h.Value, z.header)})
+		row.Headers = append(row.Headers, header(h))
+	}
+	if s.Find != nil {
+		if i := slices.IndexFunc(headers, func(h batch.RecordHeader) bool { return s.Find([]byte(h.Key)) >= 0 || s.Find(h.Value) >= 0 }); i >= 0 {
+			row.FoundHeader = new(header(headers[i]))
+		}
 	}
 	return row
 }

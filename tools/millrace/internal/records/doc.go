@@ -4,7 +4,7 @@
 // # Pages
 //
 // A Cursor has one offset for each partition, so the Reader keeps no state between pages and a URL can name any page. A page
-// merges the partitions by timestamp and keeps the order within each one. For that, a record ranks by the lowest timestamp between
+// merges the partitions by timestamp (or by offset) and keeps the order within each one. For that, a record ranks by the lowest timestamp between
 // it and the cursor when reading backwards, and by the highest when reading forwards. The Reader holds only the best records
 // so far, and leaves a partition as soon as one of its records has lost.
 //

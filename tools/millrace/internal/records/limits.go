@@ -35,6 +35,13 @@ const (
 
 	// headersSearched is how many headers of a record Query.Keep sees.
 	headersSearched = 1000
+
+	// A Hit has so many bytes before the hit, and from the hit on.
+	hitBytesBefore = 64
+	hitBytesAfter  = 512
+
+	// schemaIDMax is the highest id that is believed without a registry's word. Registries count from 1 or from 100,001.
+	schemaIDMax = 1 << 20
 )
 
 // sizes say how much of a record is returned. header applies to the key and to the value of each header.

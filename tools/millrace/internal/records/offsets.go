@@ -31,10 +31,14 @@ func (s *scan) locate(ctx context.Context) {
 	var leaders sync.WaitGroup
 	for _, parts := range byLeader {
 		leaders.Go(func() {
-			// Offsets only grow, so this order gives start <= stable <= high, unless a transaction is open below the start.
+			// Offsets only grow, and the last stable offset is asked for last. So it is below high only if a transaction is open,
+			// and not because records have arrived between the requests.
 			s.listOffsets(ctx, parts, earliest, readUncommitted, func(p *part, offset int64) { p.start = offset })
-			s.listOffsets(ctx, parts, latest, readCommitted, func(p *part, offset int64) { p.stable = max(offset, p.start) })
-			s.listOffsets(ctx, parts, latest, readUncommitted, func(p *part, offset int64) { p.high = max(offset, p.stable) })
+			s.listOffsets(ctx, parts, latest, readUncommitted, func(p *part, offset int64) { p.high = offset })
+			s.listOffsets(ctx, parts, latest, readCommitted, func(p *part, offset int64) {
+				p.stable = max(offset, p.start) // a transaction can be open below the start
+				p.high = max(p.high, p.stable)
+			})
 			if s.Time != nil {
 				s.listOffsets(ctx, parts, *s.Time, readUncommitted, func(p *part, offset int64) {
 					if offset < 0 { // all records are older
@@ -48,7 +52,10 @@ func (s *scan) locate(ctx context.Context) {
 	leaders.Wait()
 	for i, p := range s.parts {
 		switch {
-		case p.err != nil, s.Time != nil:
+		case p.err != nil:
+		case s.Pin != nil && s.Pin.at(i) != unknown:
+			s.begin(p, s.Pin.at(i))
+		case s.Time != nil:
 		case s.Offset != nil:
 			s.begin(p, *s.Offset)
 		case s.Back != nil:

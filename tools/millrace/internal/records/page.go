@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"millrace/engine/batch"
 	"millrace/tools/millrace/internal/schemas"
@@ -24,6 +25,11 @@ type Query struct {
 	Time   *int64 // the records from this time on, in milliseconds
 	// Since leaves the records below Page.Newer of an earlier page out of the newest records.
 	Since Cursor
+	// Pin repeats an earlier page of the same query, although the end of the log or the clock has moved on. It is where that page
+	// began: its Older if the query reads forwards, and otherwise its Newer.
+	Pin Cursor
+	// ByOffset merges the partitions by offset instead of by timestamp.
+	ByOffset bool
 
 	// Uncommitted adds aborted records, transaction markers, and the records behind the last stable offset.
 	Uncommitted bool
@@ -31,6 +37,8 @@ type Query struct {
 	Keep func(key, value []byte, headers []batch.RecordHeader) bool
 	// KeepDecoded are the parts of a record that Keep also gets as JSON, if they have a schema.
 	KeepDecoded []schemas.Part
+	// Find returns the index of the first byte for which Keep selects a key, a value or a header, or -1. It may be nil.
+	Find func([]byte) int
 	// Whole selects one record, of which much more is returned than of those in a list.
 	Whole bool
 }
@@ -41,7 +49,7 @@ func (q *Query) forward() bool {
 
 // Page is the result of a Query.
 type Page struct {
-	TopicID    string `json:"topic_id"`
+	TopicID    string `json:"topic_id"`   // in Kafka's notation
 	Partitions int    `json:"partitions"` // of the topic
 	First      int    `json:"first"`
 	// Records has the newest record first.
@@ -57,6 +65,9 @@ type Page struct {
 	// Start and End are the log start offset and the high watermark, summed over the partitions that have told them.
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
+	// Starts and Stables are the log start offsets and the last stable offsets. They tell which rows of an earlier page are outdated.
+	Starts  Cursor `json:"starts"`
+	Stables Cursor `json:"stables"`
 	// Pending counts the offsets between the last stable offsets and the high watermarks.
 	Pending int64 `json:"pending"`
 	// Transactions are some of those that hold them back.
@@ -104,6 +115,8 @@ type Record struct {
 	Value       *Field   `json:"value"`
 	Headers     []Header `json:"headers,omitempty"`
 	HeaderCount int      `json:"header_count"`
+	// FoundHeader is the first header in which Query.Find has a hit. It need not be among Headers.
+	FoundHeader *Header `json:"found_header,omitempty"`
 }
 
 // Header is a header of a record. Value is nil for Kafka's null.
@@ -118,13 +131,35 @@ type Field struct {
 	Size int    `json:"size"`
 	// Schema is set for a key or a value that names one.
 	Schema *Decoded `json:"schema,omitempty"`
+	// Hit is set if Data may end before the first hit of Query.Find does.
+	Hit *Hit `json:"hit,omitempty"`
 }
 
-func fieldOf(b []byte, most int) *Field {
+// Hit has the bytes around a hit, and the index of the hit in the whole field.
+type Hit struct {
+	Data []byte `json:"data"`
+	At   int    `json:"at"`
+	// More reports that the field goes on after Data.
+	More bool `json:"more,omitempty"`
+}
+
+// fieldOf copies at most the first most bytes of b, and the surroundings of a later hit.
+func (q *Query) fieldOf(b []byte, most int) *Field {
 	if b == nil {
 		return nil
 	}
-	return &Field{Data: bytes.Clone(b[:min(len(b), most)]), Size: len(b)}
+	f := &Field{Data: bytes.Clone(b[:min(len(b), most)]), Size: len(b)}
+	if q.Find == nil || len(b) <= most {
+		return f
+	}
+	if at := q.Find(b); at >= most/2 {
+		from, to := max(at-hitBytesBefore, 0), min(at+hitBytesAfter, len(b))
+		for from < at && !utf8.RuneStart(b[from]) {
+			from++
+		}
+		f.Hit = &Hit{Data: bytes.Clone(b[from:to]), At: at, More: to < len(b)}
+	}
+	return f
 }
 
 // Cursor is a position between records: an offset for each partition from Query.First on.

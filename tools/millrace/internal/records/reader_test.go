@@ -96,6 +96,7 @@ func TestPages(t *testing.T) {
 	r, c := readerOf(t, b), testcluster.Client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	for name, test := range map[string]func(*testing.T, *testcluster.Broker, *kgo.Client, *Reader){
 		"mixed": mixedBatches, "order": orderAndJumps, "transactions": transactions, "compacted": compacted, "limits": limits, "nothing": nothing,
+		"load": underLoad,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, b, c, r) })
 	}
@@ -146,7 +147,11 @@ func orderAndJumps(t *testing.T, _ *testcluster.Broker, c *kgo.Client, r *Reader
 	wantPage(t, r, Query{Topic: "order", Rows: 2, First: 1, Count: 1, Offset: new(int64(2))}, "3::7 2::5")
 	wantPage(t, r, Query{Topic: "order", Rows: 2, Offset: new(int64(math.MaxInt64))}, "")
 
+	wantPage(t, r, Query{Topic: "order", Rows: 3, Pin: Cursor{2, unknown}}, "4::9 3::7 2::5")
+
 	add(10, 12)
+	wantPage(t, r, Query{Topic: "order", Rows: 3, Pin: newest.Newer}, "4::9 4::8 3::7")
+	wantPage(t, r, Query{Topic: "order", Rows: 3, Back: new(int64(1)), Pin: older.Older}, "3::6 2::5 2::4")
 	if page := wantPage(t, r, Query{Topic: "order", Rows: 3, Since: newest.Newer}, "5::11 5::10"); page.Gap {
 		t.Error("two new records in three rows leave a gap")
 	}
@@ -247,6 +252,25 @@ func limits(t *testing.T, b *testcluster.Broker, c *kgo.Client, r *Reader) {
 		t.Fatalf("%s, unread: %v", summary(page), page.Unread)
 	}
 	wantPage(t, r, Query{Topic: "limits", Rows: 10, Before: page.Older}, "1:unreadable: 0::")
+}
+
+// underLoad has records arrive between the requests for the offsets.
+func underLoad(t *testing.T, _ *testcluster.Broker, c *kgo.Client, r *Reader) {
+	testcluster.CreateTopic(t, c, "load", 1)
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; i < 200 && err == nil; i++ {
+			err = c.ProduceSync(t.Context(), &kgo.Record{Topic: "load"}).FirstErr()
+		}
+		done <- err
+	}()
+	for len(done) == 0 {
+		if page := read(t, r, Query{Topic: "load", Back: new(int64(0))}); page.Pending != 0 {
+			t.Fatalf("%d offsets are pending without a transaction", page.Pending)
+		}
+	}
+	must.OK(t, <-done)
 }
 
 func nothing(t *testing.T, _ *testcluster.Broker, c *kgo.Client, r *Reader) {

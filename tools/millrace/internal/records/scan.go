@@ -2,7 +2,7 @@ package records
 
 import (
 	"cmp"
-	"encoding/hex"
+	"encoding/base64"
 	"errors"
 	"math"
 	"slices"
@@ -102,8 +102,11 @@ func (s *scan) end(p *part) int64 {
 // offer puts the next record of a partition into the page if it ranks well enough, and only then calls build.
 func (s *scan) offer(p *part, offset, timestamp int64, build func() Record) {
 	rank, tie := timestamp, -1 // a lower rank is nearer to the cursor
+	if s.ByOffset {
+		rank, tie = offset, 1
+	}
 	if !s.forward() {
-		rank, tie = ^timestamp, 1
+		rank, tie = ^rank, -tie
 	}
 	p.rank = max(p.rank, rank)
 	i := sort.Search(len(s.best), func(i int) bool {
@@ -129,7 +132,7 @@ func (s *scan) lose(p *part, offset int64) {
 
 // page returns the result of the scan.
 func (s *scan) page() *Page {
-	page := &Page{TopicID: hex.EncodeToString(s.topicID[:]), Partitions: s.partitions, First: s.First, Records: []Record{}, Undecoded: s.undecoded}
+	page := &Page{TopicID: base64.RawURLEncoding.EncodeToString(s.topicID[:]), Partitions: s.partitions, First: s.First, Records: []Record{}, Undecoded: s.undecoded}
 	for _, r := range s.best {
 		page.Records = append(page.Records, r.Record)
 	}
@@ -148,6 +151,7 @@ func (s *scan) page() *Page {
 			page.Gap = page.Gap || s.Since != nil && p.position != p.bound
 		}
 		page.Older, page.Newer = append(page.Older, older), append(page.Newer, newer)
+		page.Starts, page.Stables = append(page.Starts, p.start), append(page.Stables, p.stable)
 		if !p.finished() {
 			page.name(p.index, errLimit)
 		} else if p.err != nil && !p.lost {
@@ -159,7 +163,7 @@ func (s *scan) page() *Page {
 
 // asked returns the offset of the i-th partition in the query's cursor, or otherwise if there is no cursor.
 func (s *scan) asked(i int, otherwise int64) int64 {
-	for _, c := range []Cursor{s.Before, s.After, s.Since} {
+	for _, c := range []Cursor{s.Before, s.After, s.Since, s.Pin} {
 		if c != nil {
 			return c.at(i)
 		}

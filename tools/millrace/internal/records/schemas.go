@@ -34,20 +34,25 @@ func (s *scan) forSchemas(r *batch.Record, headers []batch.RecordHeader) schemas
 	return record
 }
 
-// decodeField decodes a key or a value, and charges the work to the scan.
+// decodeField decodes a key or a value, and charges the work to the scan. It returns nil if the bytes name no schema, or only
+// seem to: any binary data that begins with a zero byte reads as an id.
 func (s *scan) decodeField(ctx context.Context, part schemas.Part, record schemas.Record) *schemas.Result {
 	result := s.registry.Decode(ctx, part, record)
-	if result != nil {
-		s.budget -= result.Work
+	if result == nil {
+		return nil
+	}
+	s.budget -= result.Work
+	if result.ID > schemaIDMax && result.JSON == nil && (s.registry == nil || result.Unknown) {
+		return nil
 	}
 	return result
 }
 
 // field returns the beginning of a key or a value, and that of its JSON.
 func (s *scan) field(ctx context.Context, part schemas.Part, record schemas.Record, most int) *Field {
-	f := fieldOf(record.Bytes(part), most)
+	f := s.fieldOf(record.Bytes(part), most)
 	if result := s.decodeField(ctx, part, record); result != nil {
-		f.Schema = &Decoded{result, fieldOf(result.Standalone(), most)}
+		f.Schema = &Decoded{result, s.fieldOf(result.Standalone(), most)}
 		result.JSON = nil
 	}
 	return f
