@@ -24,10 +24,10 @@ const diskColumns = (moving) => [
 const places = (list) => (list ?? []).map((p) => p.dir ? `${p.node}:${p.dir}` : p.node).join(", ") || unknown;
 
 const moveColumns = [
-  {title: "Partition", cell: (m) => `${m.topic}:${m.partition}`},
-  {title: "Reason", cell: (m) => m.reason},
-  {title: "From", cell: (m) => places(m.from)},
-  {title: "To", cell: (m) => places(m.to)},
+  {title: "Partition", kind: "name", cell: (m) => breakable(`${m.topic}:${m.partition}`)},
+  {title: "Reason", kind: "minor", cell: (m) => m.reason},
+  {title: "From", kind: "name.short", cell: (m) => breakable(places(m.from))},
+  {title: "To", kind: "name.short", cell: (m) => breakable(places(m.to))},
   {title: "To copy", kind: "number", cell: (m) => bytes(m.bytes)},
 ];
 

@@ -47,7 +47,7 @@ function committed(p) {
 
 // toUnread links a text to the oldest record that a group has not read in a partition, if there is one.
 const toUnread = (p, text) => p.lag > 0 ?
-  h("a", {href: recordURL(p.topic, p.partition, Math.max(p.committed, p.start, 0)), title: "The oldest record that the group has not read"}, text) : text;
+  h("a", {href: recordURL(p.topic, p.partition, Math.max(p.committed, p.start, 0), "first"), title: "The oldest record that the group has not read"}, text) : text;
 
 const partitionColumns = [
   {title: "Topic", sort: "topic", kind: "name", cell: (p) => h("a.open", {href: topicURL(p.topic)}, breakable(p.topic))},

@@ -46,16 +46,16 @@ function inSync(n) {
 const tolerance = (lines) => lines && h("div.card", {id: "tolerance"}, lines.map((line, i) => i ? h("p.quiet", line) : h("p", h("b", line))));
 
 const nodeColumns = ({node, standalone, cluster}) => [
-  {title: "Node", cell: (n) => [h("b", n.id), n.id === node && !standalone && h("span.tag", "this node")]},
-  {title: "State", cell: nodeState},
+  {title: "Node", kind: "wrap", cell: (n) => [h("b", n.id), n.id === node && !standalone && h("span.tag", "this node")]},
+  {title: "State", kind: "wrap", cell: nodeState},
   {title: "Role", kind: "minor", cell: (n) => standalone ? "standalone" : n.id === cluster.controller ? "controller" : n.voter ? "voter" : isMember(n) ? "follows" : "removed"},
-  {title: "Address", kind: "minor", cell: (n) => [n.address || unknown, n.rack && h("span.tag", n.rack)]},
+  {title: "Address", kind: "name.extra", cell: (n) => [n.address || unknown, n.rack && h("span.tag", n.rack)]},
   {title: "Leads", kind: "number", hint: "Partitions that it leads", cell: (n) => whole(n.leads)},
   {title: "In sync", kind: "number", hint: "Its replicas that are in the ISR", cell: inSync},
-  {title: "Connections", kind: "number.minor", cell: (n) => whole(n.connections)},
+  {title: "Connections", kind: "number.extra", cell: (n) => whole(n.connections)},
   {title: "Received", kind: "number.minor", cell: (n) => byteRate(n.load?.bytes_in)},
-  {title: "Sent", kind: "number.minor", cell: (n) => byteRate(n.load?.bytes_out)},
-  {title: "Data", kind: "number.minor", hint: "The size of its replicas", cell: (n) => bytes(nodeBytes(cluster.balance, n.id))},
+  {title: "Sent", kind: "number.extra", cell: (n) => byteRate(n.load?.bytes_out)},
+  {title: "Data", kind: "number.extra", hint: "The size of its replicas", cell: (n) => bytes(nodeBytes(cluster.balance, n.id))},
   {title: "Free disk", kind: "number.minor", cell: (n) => bytes(n.free_bytes)},
 ];
 

@@ -7,6 +7,7 @@ import {overview, restricted} from "./overview.js";
 import {metadata} from "./parts.js";
 import {clients} from "./clients.js";
 import {producers} from "./producers.js";
+import {firstPage} from "./reading.js";
 import {here, route} from "./route.js";
 import {Source} from "./source.js";
 import {clientTopic, clientTopics, topic, topics} from "./topics.js";
@@ -119,7 +120,7 @@ function alerts() {
 let typing;
 function applySearch(input) {
   clearTimeout(typing);
-  history.replaceState(null, "", here({q: input.value, offset: "", before: "", after: "", order: "", open: ""}));
+  history.replaceState(null, "", here({q: input.value, offset: "", ...firstPage}));
   update();
 }
 
@@ -155,12 +156,6 @@ addEventListener("hashchange", () => {
   const input = searchField();
   if (input) input.value = route().params.get("q") ?? "";
   update();
-  for (const source of Object.values(sources)) source.resume?.();
-});
-
-// The link to the newest records reads them again if they are shown already.
-addEventListener("click", ({target}) => {
-  if (target.matches("a.newest") && target.hash === location.hash) sources.records.restart();
 });
 
 // A hidden page asks for nothing, so that a forgotten tab costs the cluster nothing.

@@ -22,8 +22,9 @@ export const search = (label) => h("input", {
 
 // table shows one page of rows from the broker, or an array. A column has a title and a cell function, and optionally:
 // kind (CSS classes), hint, and sort, the order that a click on the title gives first. options.sorted is the default order; without
-// it the table has no links to sort and turn pages. options.prefix begins the names of its parameters.
-export function table(columns, page, {empty, sorted, prefix = ""}) {
+// it the table has no links to sort and turn pages. options.prefix begins the names of its parameters. options.stacked gives
+// the names in a row lines of their own on a phone.
+export function table(columns, page, {empty, sorted, prefix = "", stacked}) {
   const rows = page.rows ?? page;
   const order = route().params.get(prefix + "sort") ?? sorted;
   const cell = (c, row) => {
@@ -31,7 +32,7 @@ export function table(columns, page, {empty, sorted, prefix = ""}) {
     return h(`td.${c.kind ?? ""}.${content === unknown || content === "0" || content === "0 s" ? "quiet" : ""}`, content);
   };
   return h("div.card",
-    rows.length ? h("div.scroll", h("table",
+    rows.length ? h("div.scroll", h("table." + (stacked ? "stacked" : ""),
       h("thead", h("tr", columns.map((c) => title(c, sorted && order, prefix)))),
       h("tbody", rows.map((row) => h("tr", columns.map((c) => cell(c, row))))),
     )) : h("p.empty", page.total ? "Nothing matches the search." : empty),

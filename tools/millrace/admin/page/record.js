@@ -1,13 +1,10 @@
 // One record: its row in a list, and its details below that row.
-import {absent, block, contentOf, finder, formOf, line, plain, source} from "./content.js";
+import {absent, block, contentOf, finder, formOf, hasHit, hitOf, line, plain, source} from "./content.js";
 import {h, once} from "./dom.js";
 import {bytes, moment, unknown, whole, zone} from "./format.js";
 import {badge} from "./parts.js";
+import {hasContent, idOf} from "./reading.js";
 import {here, route, topicURL} from "./route.js";
-
-export const idOf = (r) => `${r.partition}.${r.offset}`;
-
-const isCut = (field) => Boolean(field) && (contentOf(field).cut || isCut(field.schema?.json));
 
 // hits returns the pattern of the current search for a part of a record, or null.
 function hits(isKey) {
@@ -18,16 +15,13 @@ function hits(isKey) {
 // schemaName is like "Avro shop.Order, schema 7".
 const schemaName = ({type, name, id, guid}) => `${type ? [type, name].filter(Boolean).join(" ") + ", " : ""}schema ${id ?? guid}`;
 
-// schemaBadge marks a value that has a schema, and is not decoded or has a warning.
+// schemaBadge marks a value that has a schema, and is not decoded or has a warning. An id that no registry has confirmed may be chance.
 function schemaBadge(schema) {
   if (schema?.warning) return h("span", {title: schema.warning}, badge("warn", "caveat"), " ");
   return schema && !schema.json &&
-    h("span", {title: schema.error ?? "The page has no schema registry"}, badge(schema.error ? "warn" : "", `schema ${schema.id ?? schema.guid.slice(0, 8)}`), " ");
+    h("span", {title: schema.error ?? "The page has no schema registry"},
+      badge(schema.error ? "warn" : "", `schema ${schema.id ?? schema.guid.slice(0, 8)}${schema.type || schema.guid ? "" : "?"}`), " ");
 }
-
-// isPartial reports whether the list has only the beginning of a record.
-export const isPartial = (r) => isCut(r.key) || isCut(r.value) || r.header_count > (r.headers?.length ?? 0) ||
-  Boolean(r.headers?.some((x) => isCut(x.key) || isCut(x.value)));
 
 const states = {
   aborted: ["bad", "aborted", "Its transaction was aborted. A read_committed consumer does not get it."],
@@ -38,8 +32,8 @@ const states = {
   unreadable: ["bad", "unreadable"],
 };
 
-const hasContent = (r) => !r.state || r.state === "aborted" || r.state === "pending";
-export const recordURL = (topic, partition, offset) => `${topicURL(topic)}?partition=${partition}&from=${offset}&open=${partition}.${offset}`;
+// recordURL leads to a record. With "first" for open, it opens the first record that a consumer gets from the offset on.
+export const recordURL = (topic, partition, offset, open = `${partition}.${offset}`) => `${topicURL(topic)}?partition=${partition}&from=${offset}&open=${open}`;
 
 // letterOf returns the headers of a dead letter, or nothing for another record.
 function letterOf(r) {
@@ -53,21 +47,32 @@ function valueCell(r, form) {
   const state = states[r.state];
   const value = r.value ? [schemaBadge(r.value.schema), line(r.value, form, 200, hits())] :
     [absent(null), r.key && !letterOf(r) && h("span.tag", {title: "It deletes its key in a compacted topic"}, "tombstone")];
-  return [state && h("span", {title: state[2]}, badge(state[0], state[1]), " "), hasContent(r) ? value : r.reason];
+  return [state && h("span", {title: state[2]}, badge(state[0], state[1]), " "), foundHeader(r), hasContent(r) ? value : r.reason];
+}
+
+// foundHeader shows the header for which a search lists a record.
+const foundHeader = ({found_header: x, key, value}) => x && !hasHit(key, hits()) && !hasHit(value, hits()) &&
+  [badge("", "header"), " ", line(x.key, null, 40, hits()), ": ", line(x.value, null, 60, hits()), " · "];
+
+// toggleURL opens a record, which pauses a list that is followed, or closes it, which resumes the list.
+function toggleURL(r) {
+  const {params} = route(), isOpen = params.get("open") === idOf(r);
+  return here({open: isOpen ? "" : idOf(r), follow: params.has("follow") && (isOpen ? 1 : "paused")});
 }
 
 const ofLetter = (cell) => (r) => letterOf(r) ? cell(letterOf(r)) : unknown;
 
 const columns = {
-  offset: {title: "Offset", kind: "number", cell: (r) => h("a.open", {href: here({open: route().params.get("open") === idOf(r) ? "" : idOf(r)})}, r.offset)},
+  offset: {title: "Offset", kind: "number", cell: (r) => h("a.open", {href: toggleURL(r)}, r.offset)},
   partition: {title: "Partition", kind: "number", cell: (r) => r.partition},
   time: {title: `Timestamp (${zone})`, kind: "minor.quiet", cell: (r) => moment(r.timestamp)},
+  letterTime: {title: `Timestamp (${zone})`, kind: "extra.quiet", cell: (r) => moment(r.timestamp)},
   key: {title: "Key", kind: "content.key", cell: (r) => hasContent(r) && line(r.key, null, 60, hits(true))},
   value: {title: "Value", kind: "content", cell: valueCell},
-  headers: {title: "Headers", kind: "number.minor.quiet", cell: (r) => r.header_count > 0 && whole(r.header_count)},
-  size: {title: "Size", kind: "number.minor.quiet", hint: "Of the value", cell: (r) => hasContent(r) && r.value && bytes(r.value.size)},
+  headers: {title: "Headers", kind: "number.extra.quiet", cell: (r) => r.header_count > 0 && whole(r.header_count)},
+  size: {title: "Size", kind: "number.extra.quiet", hint: "Of the value", cell: (r) => hasContent(r) && r.value && bytes(r.value.size)},
   cause: {title: "Cause", kind: "cause", cell: ofLetter((l) => line(l.cause, "text", 80))},
-  deliveries: {title: "Deliveries", kind: "number.minor", cell: ofLetter((l) => line(l.deliveries, "text", 10))},
+  deliveries: {title: "Deliveries", kind: "number.extra", cell: ofLetter((l) => line(l.deliveries, "text", 10))},
   origin: {
     title: "Original", kind: "minor.origin", hint: "Topic, partition and offset",
     cell: ofLetter((l) => h("a", {href: recordURL(l.topic, l.partition, l.offset) + "&uncommitted=1"}, `${l.topic}-${l.partition} @ ${l.offset}`)),
@@ -76,7 +81,7 @@ const columns = {
 
 // columnsFor returns the columns of a list. Dead letters have their own, in whichever view.
 export function columnsFor(records) {
-  const names = records.some(letterOf) ? "offset partition time origin cause deliveries key value" : "offset partition time key value headers size";
+  const names = records.some(letterOf) ? "offset partition letterTime origin cause deliveries key value" : "offset partition time key value headers size";
   return names.split(" ").map((name) => columns[name]);
 }
 
@@ -108,14 +113,18 @@ function schemaNote({schema}) {
     h("code", "millrace page"), " with ", h("code", "--schema-registry URL"), ".");
 }
 
-// part shows a key or a value. version changes whenever its bytes do. command prints the record, if the page has all that it can get.
-function part(title, field, version, command, wanted) {
+const hitNote = (hit, find) => hit && find && h("p.hit", h("span.quiet", `Found at byte ${whole(hit.at)}: `), line(hit, null, 120, find));
+
+// part shows a key or a value. listed is the same field in a list, which knows where a search has hit. version changes whenever the
+// bytes do. command prints the record, if the page has all that it can get.
+function part(title, field, listed, version, command, wanted) {
   if (!field?.size) return h("div.part", h("div.head", h("h3", title, " ", absent(field))));
   const form = formOf(field, wanted), shown = source(field, form), find = hits(title === "Key"), key = `${version} ${title} ${form} ${find}`;
   return h("div.part",
     h("div.head", h("h3", title, h("span.tag", bytes(field.size)), field.schema?.json && h("bdi.tag", schemaName(field.schema)), " ", cutNote(shown)),
       title === "Value" && forms(field, wanted), once("span", key, () => copyButton(field, wanted))),
     schemaNote(field),
+    hitNote(hitOf(listed, wanted), find),
     once("pre." + form, key, () => block(field, wanted, find)),
     command && contentOf(shown).cut && h("p.quiet", "This saves all of it: ",
       h("code", `${command}${shown === field ? "" : " --schema-registry URL"} -f %${title[0].toLowerCase()} > FILE`)));
@@ -129,9 +138,8 @@ function headers(r, version) {
     once("table.headers", `${version} ${hits()}`, () => h("tbody", r.headers.map((x) => h("tr", cell(x.key), cell(x.value))))));
 }
 
-// details shows a record of a topic, with more of its bytes once the reading of the whole record has them.
-export function details(topic, listed, reading) {
-  const full = !reading?.loading && reading?.data?.records?.find((x) => idOf(x) === idOf(listed));
+// details shows the open record of a Reading, with more of its bytes once it has been read by itself.
+export function details(topic, {listed, whole: full, error}) {
   const r = full || listed, version = `${topic} ${idOf(r)} ${r.timestamp} ${Boolean(full)}`, date = new Date(Number(r.timestamp));
   const command = full && `millrace consume ${topic} -b HOST:PORT -p ${r.partition} --from ${r.offset} --max 1`;
   const notes = [
@@ -142,7 +150,11 @@ export function details(topic, listed, reading) {
     h("div.head", h("span.quiet", notes.filter(Boolean).join(" · ")),
       h("a", {href: recordURL(topic, r.partition, r.offset) + (r.state ? "&uncommitted=1" : "")}, "Link to this record")),
     r.state && h("p", r.reason ?? states[r.state][2]),
-    reading?.error && h("p.bad", `The rest of this record could not be read: ${reading.error.message ?? "no response"}.`),
-    hasContent(r) && [part("Key", r.key, version, command), part("Value", r.value, version, command, route().params.get("as")), r.headers && headers(r, version)],
+    error && h("p.bad", `The rest of this record could not be read: ${error.message ?? "no response"}.`),
+    hasContent(r) && [
+      part("Key", r.key, listed?.key, version, command),
+      part("Value", r.value, listed?.value, version, command, route().params.get("as")),
+      r.headers && headers(r, version),
+    ],
   ];
 }

@@ -3,11 +3,23 @@
 const pause = 2000; // ms between a response and the next request
 const staleAfter = 10_000; // ms without a response after which data counts as outdated
 
+// load returns the {body} of a response, or an {error} with a status and a message. The status is 0 if there was no response.
+export async function load(url, signal) {
+  try {
+    const response = await fetch(url, {signal: AbortSignal.any([signal, AbortSignal.timeout(30_000)])});
+    const body = await response.json();
+    return response.ok ? {body} : {error: {status: response.status, message: body.error}};
+  } catch {
+    return {error: {status: 0}};
+  }
+}
+
 // Source polls one route while the page is visible. It keeps its last data after an error.
 export class Source {
   data; // of the last response
   received; // when it arrived
-  error; // of the last request: {status, message}; status is 0 if there was no response
+  error; // of the last request
+  figures = true; // the header and the alerts tell the age and the failures of this source
   url;
   #asked; // when the pending request was sent
   #timer;
@@ -22,11 +34,6 @@ export class Source {
     const url = `page/${name}?${new URLSearchParams(params)}`;
     if (url === this.url) return;
     this.url = url;
-    this.restart();
-  }
-
-  // restart loads a new URL.
-  restart() {
     this.poll();
   }
 
@@ -36,43 +43,23 @@ export class Source {
     this.#asked = undefined;
   }
 
-  async poll(url = this.url) {
+  async poll() {
     this.stop();
     if (document.hidden) return;
     const {signal} = this.#abort = new AbortController();
-    const asked = this.#asked = Date.now();
-    try {
-      const response = await fetch(url, {signal: AbortSignal.any([signal, AbortSignal.timeout(30_000)])});
-      const body = await response.json();
-      this.error = response.ok ? undefined : {status: response.status, message: body.error};
-      if (response.ok) [this.data, this.received] = [this.merge(body), Date.now()];
-      if (response.status === 404) this.data = undefined;
-    } catch {
-      if (signal.aborted) return;
-      this.error = {status: 0};
-    }
-    this.#asked = undefined;
-    this.#timer = setTimeout(() => this.poll(), this.pauseAfter(Date.now() - asked));
-    this.onResponse(this.error ? undefined : this.data);
-  }
-
-  // merge returns the data after a response.
-  merge(body) {
-    return body;
-  }
-
-  pauseAfter() {
-    return pause;
+    this.#asked = Date.now();
+    const {body, error} = await load(this.url, signal);
+    if (signal.aborted) return;
+    [this.error, this.#asked] = [error, undefined];
+    if (body) [this.data, this.received] = [body, Date.now()];
+    if (error?.status === 404) this.data = undefined;
+    this.#timer = setTimeout(() => this.poll(), pause);
+    this.onResponse(body);
   }
 
   // shown is what a view gets of this source.
   get shown() {
     return this.data;
-  }
-
-  // figures: the header and the alerts tell the age and the failures of this source.
-  get figures() {
-    return true;
   }
 
   // failing: the last request has failed, or the pending one takes too long.
