@@ -270,11 +270,5 @@ func TestRecordsInABrowser(t *testing.T) {
 	}
 	must.OK(t, member.FlushAcks(ctx))
 
-	browse(t, func(line string) {
-		n, err := strconv.Atoi(strings.TrimPrefix(line, "produce "))
-		must.OK(t, err)
-		for range n {
-			produce("live", "", []byte("news"))
-		}
-	}, "records", "http://"+s.admin+"/", startPage(t, "--bootstrap-servers", s.addr, "--schema-registry", registry.URL))
+	browse(t, fillForReading(t, s, c), "records", "http://"+s.admin+"/", startPage(t, "--bootstrap-servers", s.addr, "--schema-registry", registry.URL))
 }

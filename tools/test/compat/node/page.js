@@ -1,5 +1,5 @@
 // Uses the admin page as an operator does: page.js CHROMIUM SCENE HOSTILE-NAME URL... It exits with 1 and the reason if something is
-// wrong, and prints "kill N" when node N should die, "produce N" for N further records, or a setting that should change.
+// wrong, and prints "kill N" when node N should die, a setting that should change, or what should happen to a topic.
 // With MILLRACE_SCREENSHOTS it saves screenshots in that directory.
 const assert = require("node:assert/strict");
 const {chromium} = require("playwright-core");
@@ -18,7 +18,6 @@ const color = (selector) => page.locator(selector).first().evaluate((e) => getCo
 
 // check is run on each view.
 async function check(name) {
-  if (process.env.MILLRACE_SCREENSHOTS) await page.screenshot({path: `${process.env.MILLRACE_SCREENSHOTS}/${name}.png`, fullPage: true});
   assert.equal(await page.locator("img").count(), 0, "a name has become an element");
   assert.match(await page.title(), /Millrace$/, "a name has run as a script");
   const text = await page.evaluate(() => { // without the word null for a record's missing key or value
@@ -29,10 +28,13 @@ async function check(name) {
     return rest;
   });
   assert.doesNotMatch(text, /undefined|NaN|\bnull\b|\bfalse\b|\[object|[\0\x1b\u202e\ufeff]/);
-  await page.setViewportSize({width: 390, height: 844});
-  if (process.env.MILLRACE_SCREENSHOTS) await page.screenshot({path: `${process.env.MILLRACE_SCREENSHOTS}/${name}-phone.png`, fullPage: true});
-  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth) <= 390, `${name}: a phone must scroll sideways`);
-  await page.setViewportSize({width: 1280, height: 720});
+  for (const width of [390, 705, 760, 1057, 1280]) { // the second and the fourth are the narrowest of their layouts
+    await page.setViewportSize({width, height: 720});
+    if (process.env.MILLRACE_SCREENSHOTS) await page.screenshot({path: `${process.env.MILLRACE_SCREENSHOTS}/${name}-${width}.png`, fullPage: true});
+    const tooWide = await page.evaluate(() => [document.documentElement, ...document.querySelectorAll(".scroll, .status")]
+      .filter((e) => e.scrollWidth > e.clientWidth).map((e) => `${e.scrollWidth - e.clientWidth} px in ${e.innerText.slice(0, 40)}`));
+    assert.deepEqual(tooWide, [], `${name}: a window of ${width} px must scroll sideways`);
+  }
 }
 
 async function healthyOverview() {
@@ -80,7 +82,7 @@ async function groups() {
   await row("#partitions", "none", "1,000").nth(3).waitFor();
   await see("h1", "Empty");
   await check("stopped-group");
-  assert.match(await page.getByRole("link", {name: "766", exact: true}).getAttribute("href"), /^#\/topics\/orders\?partition=(\d)&from=766&open=\1\.766$/);
+  assert.match(await page.getByRole("link", {name: "766", exact: true}).getAttribute("href"), /^#\/topics\/orders\?partition=\d&from=766&open=first$/);
 
   await click("Groups");
   await row("main", "running", "Stable", "5,000").waitFor();
@@ -143,7 +145,7 @@ async function failures() {
 
 // wantOffsets waits until the list of records begins and ends with these offsets.
 const wantOffsets = (first, last) => page.waitForFunction((want) => {
-  const offsets = [...document.querySelectorAll(".card:not([aria-busy]) .record a.open")].map((a) => a.textContent);
+  const offsets = [...document.querySelectorAll(".list:not([aria-busy]) .record a.open")].map((a) => a.textContent);
   return `${offsets[0]} ${offsets.at(-1)}` === want;
 }, `${first} ${last}`);
 
@@ -182,13 +184,14 @@ async function recordPages() {
   await see("#records", "Offset 5000 has not been written.");
   await goTo("2026-02-31");
   await page.locator("input[name=goto]:invalid").waitFor();
-  await page.goto(urls[0] + "#/topics/orders?open=2.5"); // shared when that record was among the newest
-  await click("Show that record");
+  await page.goto(urls[0] + "#/topics/orders?open=2.5"); // it is not among the newest
+  await row(".kept", "5", "2", "order").waitFor();
+  await click("Link to this record");
   await wantOffsets(5, 24);
   await page.goto(urls[0] + "#/topics/gap?from=0&open=0.0");
   await see("#records", "Offset 0 has no record to show. The next one is at 2.");
   await page.goto(urls[0] + "#/topics/orders?from=0&open=5.0"); // all partitions are listed, and this one is empty
-  await see("#records", "Offset 0 of partition 5 is not on this page.");
+  await see("#records", "Offset 0 of partition 5 has no record to show.");
   requestsMayFail = false;
 }
 
@@ -226,7 +229,7 @@ async function recordContent() {
 
 async function schemas() {
   await page.goto(urls[0] + "#/topics/users"); // this address has no registry
-  await row("#records", "schema 1").nth(1).waitFor();
+  await row("#records", "schema 1?").nth(1).waitFor();
   await click("2");
   await see("pre.json", "Müller");
   await see(".details", "schema 2");
@@ -263,11 +266,11 @@ async function following() {
   await click("Follow");
   let produced = 0;
   for (const n of [15, 10, 50]) { // the last ones are more than a page
-    console.log(`produce ${n}`);
+    console.log(`produce live ${n}`);
     produced += n;
     await wantOffsets(produced - 1, Math.max(produced - 20, 0));
   }
-  console.log("produce 3");
+  console.log("produce live 3");
   await wantOffsets(77, 58);
   await click("Older");
   await wantOffsets(57, 38);
@@ -286,6 +289,8 @@ async function deadLetters() {
 const scenes = {
   async records() {
     for (const step of [recordPages, recordContent, schemas, following, deadLetters]) await step();
+    requestsMayFail = true; // for a deleted topic and an offset that is too large
+    await require("./page_reading.js")({page, url: urls[0], row, see, click, check, goTo, wantOffsets});
   },
   async cluster() {
     await page.goto(urls[0]);
