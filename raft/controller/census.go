@@ -14,7 +14,7 @@ type Census struct{ counted load }
 // Apply counts the changes between the image of the last call and a later one.
 func (c *Census) Apply(changes []raft.TopicChange) {
 	if c.counted.replicas == nil {
-		c.counted = load{replicas: map[int32]int{}, leaders: map[int32]int{}}
+		c.counted = newLoad()
 	}
 	for _, change := range changes {
 		if change.New == nil {
@@ -37,7 +37,8 @@ func (c *Census) Placer(m *raft.Image) *Placer { return &Placer{m: m, l: c.load(
 
 // load returns a copy of the counts, with the racks of an image's brokers.
 func (c *Census) load(m *raft.Image) *load {
-	l := &load{replicas: map[int32]int{}, leaders: map[int32]int{}, racks: map[int32]string{}}
+	l := new(newLoad())
+	maps.Copy(l.successions, c.counted.successions)
 	maps.Copy(l.replicas, c.counted.replicas)
 	maps.Copy(l.leaders, c.counted.leaders)
 	for id, b := range m.Brokers {

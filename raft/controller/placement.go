@@ -14,9 +14,13 @@ var (
 	ErrNoBrokerAlive = errors.New("controller: no broker is alive")
 )
 
-// load counts the replicas and the preferred leaderships of every broker.
+// succession is a partition's preferred leader and its second replica, which is elected when that broker fails.
+type succession struct{ leader, successor int32 }
+
+// load counts the replicas and the preferred leaderships of every broker, and its successors.
 type load struct {
 	replicas, leaders map[int32]int
+	successions       map[succession]int
 	racks             map[int32]string
 	topic             topicLoad
 	avoid             map[int32]int // brokers that get a replica only if no other can; the higher, the later
@@ -25,12 +29,17 @@ type load struct {
 // topicLoad counts the same for the topic that is being placed, so that no broker takes all of it.
 type topicLoad struct {
 	replicas, leaders map[int32]int
+	successions       map[succession]int
 	inRack, rackSize  map[string]int // by rack: replicas of the topic, and brokers that may take some
 }
 
 // fuller compares two racks by the topic's replicas per broker.
 func (t *topicLoad) fuller(a, b string) int {
 	return cmp.Compare(t.inRack[a]*t.rackSize[b], t.inRack[b]*t.rackSize[a])
+}
+
+func newLoad() load {
+	return load{replicas: map[int32]int{}, leaders: map[int32]int{}, successions: map[succession]int{}, racks: map[int32]string{}}
 }
 
 func loadOf(m *raft.Image) *load {
@@ -54,12 +63,15 @@ func (l *load) count(replicas []int32, n int) {
 			l.leaders[id] += n
 		}
 	}
+	if len(replicas) > 1 {
+		l.successions[succession{replicas[0], replicas[1]}] += n
+	}
 }
 
 // next chooses a broker for one more replica of a partition that have holds already. Among those that are not avoided it prefers
 // the rack with the fewest replicas of the partition, then the rack and the broker with the fewest of the topic, then the broker with
-// the fewest of all. For the first replica, which leads, the fewest leaderships come before the load of racks. tie
-// changes the order of equal brokers.
+// the fewest of all. For the first replica, which leads, the fewest leaderships come before the load of racks. For the second, the
+// fewest successions of that leader do. tie changes the order of equal brokers.
 func (l *load) next(candidates, have []int32, first bool, tie uint64) int32 {
 	used := map[string]int{}
 	for _, id := range have {
@@ -71,8 +83,12 @@ func (l *load) next(candidates, have []int32, first bool, tie uint64) int32 {
 		if first {
 			c = cmp.Or(c, cmp.Compare(l.topic.leaders[a], l.topic.leaders[b]), cmp.Compare(l.topic.replicas[a], l.topic.replicas[b]), cmp.Compare(l.leaders[a], l.leaders[b]))
 		}
-		return cmp.Or(c, l.topic.fuller(l.racks[a], l.racks[b]), cmp.Compare(l.topic.replicas[a], l.topic.replicas[b]), cmp.Compare(l.replicas[a], l.replicas[b]),
-			cmp.Compare(mix(tie, a), mix(tie, b)), cmp.Compare(a, b))
+		inTopic, inAll := 0, 0
+		if len(have) == 1 {
+			inTopic, inAll = l.compareSuccessors(have[0], a, b)
+		}
+		return cmp.Or(c, inTopic, l.topic.fuller(l.racks[a], l.racks[b]), cmp.Compare(l.topic.replicas[a], l.topic.replicas[b]), cmp.Compare(l.replicas[a], l.replicas[b]),
+			inAll, cmp.Compare(mix(tie, a), mix(tie, b)), cmp.Compare(a, b))
 	}
 	for _, id := range candidates {
 		if !slices.Contains(have, id) && (best == raft.NoBroker || compare(id, best) < 0) {
@@ -80,6 +96,12 @@ func (l *load) next(candidates, have []int32, first bool, tie uint64) int32 {
 		}
 	}
 	return best
+}
+
+// compareSuccessors compares two brokers by the partitions in which they succeed a leader: those of the topic, and all.
+func (l *load) compareSuccessors(leader, a, b int32) (inTopic, inAll int) {
+	x, y := succession{leader, a}, succession{leader, b}
+	return cmp.Compare(l.topic.successions[x], l.topic.successions[y]), cmp.Compare(l.successions[x], l.successions[y])
 }
 
 func mix(seed uint64, id int32) uint64 {

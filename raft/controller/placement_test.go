@@ -105,7 +105,7 @@ func TestEveryTopicIsEven(t *testing.T) {
 			} else {
 				w.ok(raft.CreatePartitions{Topics: []raft.MorePartitions{{ID: topic.ID, Count: int32(topic.Partitions.Len()), Assignments: more}}})
 			}
-			own := load{replicas: map[int32]int{}, leaders: map[int32]int{}}
+			own := newLoad()
 			for _, replicas := range all {
 				own.add(replicas)
 				used := map[string]int{}
@@ -147,12 +147,45 @@ func TestTopicOfABalancedClusterIsNotOnItsNewBrokerAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := load{replicas: map[int32]int{}, leaders: map[int32]int{}}
+	own := newLoad()
 	for _, replicas := range a {
 		own.add(replicas)
 	}
 	if ids := []int32{0, 1, 2, 3}; spreadOf(own.leaders, ids) > 0 || spreadOf(own.replicas, ids) > 1 {
 		t.Errorf("leaders %v, replicas %v of one topic", own.leaders, own.replicas)
+	}
+}
+
+// The partitions of a failed broker go to all others, whether they belong to one topic or to many, and although the brokers' load differs.
+func TestSuccessorsOfEveryLeaderAreSpread(t *testing.T) {
+	for _, c := range []struct{ brokers, racks, factor, topics, partitions, most int }{
+		{3, 3, 3, 1, 150, 1}, {3, 3, 3, 150, 1, 1}, {3, 3, 3, 50, 3, 1}, {3, 3, 2, 1, 150, 2}, {4, 4, 2, 1, 120, 2},
+		{5, 5, 3, 1, 200, 2}, {5, 5, 3, 200, 1, 3}, {6, 3, 3, 1, 120, 2}, {6, 3, 3, 20, 12, 3},
+	} {
+		w := newWorld(t)
+		for b := range c.brokers {
+			w.register(int32(b), fmt.Sprint("rack", b%c.racks), false)
+		}
+		w.create("other", 1000, []int32{0}, []int32{0}, []int32{1})
+		for i := range c.topics {
+			a, err := NewPlacer(w.m).Place(c.partitions, c.factor, uint64(i))
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.create(fmt.Sprint("t", i), i+1, a...)
+		}
+		l := loadOf(w.m)
+		for leader := range int32(c.brokers) {
+			var shares []int
+			for b := range int32(c.brokers) {
+				if l.racks[b] != l.racks[leader] {
+					shares = append(shares, l.successions[succession{leader, b}])
+				}
+			}
+			if slices.Max(shares)-slices.Min(shares) > c.most {
+				t.Errorf("%+v: the brokers of other racks would take %v partitions of broker %d", c, shares, leader)
+			}
+		}
 	}
 }
 

@@ -9,8 +9,9 @@ import (
 )
 
 // Placer assigns replicas to new partitions, of several topics one after another. It balances them over brokers,
-// spreads them over racks (broker.rack), and puts a live broker first in each partition. It avoids brokers that are short
-// of space or in maintenance. It must be used by one goroutine at a time.
+// spreads them over racks (broker.rack), and puts a live broker first in each partition. The partitions of one leader get different
+// successors, so that all brokers share them when it fails. It avoids brokers that are short of space or in maintenance.
+// It must be used by one goroutine at a time.
 type Placer struct {
 	m *raft.Image
 	l *load
@@ -48,21 +49,26 @@ func (p *Placer) Grow(t *raft.Topic, partitions, replicationFactor int, seed uin
 		out[i] = append(make([]int32, 0, replicationFactor), p.l.next(alive, nil, true, tie(i)))
 		p.l.place(out[i][0], true, 1)
 	}
-	for range replicationFactor - 1 {
+	for place := 1; place < replicationFactor; place++ {
 		for i := range out {
 			id := p.l.next(all, out[i], false, tie(i))
 			out[i] = append(out[i], id)
-			p.l.place(id, false, 1)
+			if p.l.place(id, false, 1); place == 1 {
+				p.l.succeed(out[i], 1)
+			}
 		}
 	}
 	p.l.even(out, all)
+	if replicationFactor > 2 {
+		p.l.spreadSuccessors(out)
+	}
 	return out, nil
 }
 
 // begin resets the topic's load to what the brokers hold of t, whose partitions are placed next. t is nil for a new
 // topic.
 func (l *load) begin(t *raft.Topic, brokers []int32) {
-	l.topic = topicLoad{map[int32]int{}, map[int32]int{}, map[string]int{}, map[string]int{}}
+	l.topic = topicLoad{map[int32]int{}, map[int32]int{}, map[succession]int{}, map[string]int{}, map[string]int{}}
 	for _, id := range brokers {
 		l.topic.rackSize[l.racks[id]]++
 	}
@@ -72,6 +78,9 @@ func (l *load) begin(t *raft.Topic, brokers []int32) {
 	for _, p := range t.Partitions.All() {
 		for i, id := range p.Target() {
 			l.topic.add(l.racks[id], id, i == 0, 1)
+			if i == 1 {
+				l.topic.successions[succession{p.Replicas[0], id}]++
+			}
 		}
 	}
 }
@@ -91,6 +100,24 @@ func (l *load) place(id int32, leads bool, n int) {
 		l.leaders[id] += n
 	}
 	l.topic.add(l.racks[id], id, leads, n)
+}
+
+// succeed counts n more partitions of the topic that begin with the same two replicas as this one.
+func (l *load) succeed(replicas []int32, n int) {
+	s := succession{replicas[0], replicas[1]}
+	l.successions[s] += n
+	l.topic.successions[s] += n
+}
+
+// spreadSuccessors gives the second place of each partition to the follower that has it least often behind the same leader. The
+// choice of the brokers has put their load first.
+func (l *load) spreadSuccessors(out [][]int32) {
+	for _, replicas := range out {
+		l.succeed(replicas, -1)
+		best := slices.Index(replicas, slices.MinFunc(replicas[1:], func(a, b int32) int { return cmp.Or(l.compareSuccessors(replicas[0], a, b)) }))
+		replicas[1], replicas[best] = replicas[best], replicas[1]
+		l.succeed(replicas, 1)
+	}
 }
 
 // even moves followers until no broker holds two replicas of the topic more than another one, as far as racks allow.
@@ -170,7 +197,9 @@ func (l *load) mayTake(replicas []int32, from, to int32) bool {
 func (l *load) move(out [][]int32, from, to int32) bool {
 	for _, replicas := range out {
 		if l.mayTake(replicas, from, to) {
+			l.succeed(replicas, -1)
 			replicas[slices.Index(replicas, from)] = to
+			l.succeed(replicas, 1)
 			l.place(from, false, -1)
 			l.place(to, false, 1)
 			return true

@@ -19,7 +19,7 @@ func Successors(img *raft.Image, self int32, unhealthy []*replica.Partition) raf
 		if rp == nil || rp.Leader != self || len(cmd.Partitions) == electionsMax {
 			continue
 		}
-		others := slices.Concat(rp.ISR, rp.ELR)
+		others := slices.Concat(inOrder(rp, rp.ISR), inOrder(rp, rp.ELR))
 		if to := slices.IndexFunc(others, func(id int32) bool { return id != self && img.Serves(rp, id) }); to >= 0 {
 			cmd.Partitions = append(cmd.Partitions, raft.Election{
 				TopicID: p.TopicID, Partition: p.Index, PartitionEpoch: rp.PartitionEpoch, Leader: others[to],
@@ -27,4 +27,9 @@ func Successors(img *raft.Image, self int32, unhealthy []*replica.Partition) raf
 		}
 	}
 	return cmd
+}
+
+// inOrder returns some replicas of a partition in the order in which they are to lead.
+func inOrder(p *raft.Partition, some []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return !slices.Contains(some, id) })
 }

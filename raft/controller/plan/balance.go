@@ -166,6 +166,7 @@ func (r *round) targetShare(from *dir) float64 {
 }
 
 // balance changes preferred leaders, then moves replicas between nodes, and once the nodes are even between their directories.
+// A command spreads the successors last, because every other move may change them.
 func (r *round) balance(groups []*group) {
 	first, reorder := len(r.Moves), r.Image.ClusterConfig()["auto.leader.rebalance.enable"] != "false"
 	between := func(v Move) bool { return v.Action == Reassign && v.Reason == raft.MoveBalance }
@@ -184,6 +185,9 @@ func (r *round) balance(groups []*group) {
 	for _, g := range groups[1:] {
 		*g = *newGroup(g.bins, r.mem.asked, stored, incoming) // the node's load may have changed
 		r.even(g, ChangeDisk)
+	}
+	if reorder && r.mem.asked {
+		r.spreadSuccessors()
 	}
 }
 

@@ -84,7 +84,7 @@ func TestCommandEvensOutTheCountsOfAnIdleCluster(t *testing.T) {
 		w.cluster(3)
 		w.create("t", 120, records{}, []int32{0, 1, 2})
 		w.command()
-		w.expect(len(w.moves) == 80 && w.copied == 0, "%d moves for the leaders", len(w.moves))
+		w.expect(w.count(raft.MoveBalance, Reorder) == 80 && w.count(raft.MoveBalance, Succeed) == 60 && len(w.moves) == 140 && w.copied == 0, "%d moves for the leaders and their successors", len(w.moves))
 		w.expect(len(w.command().Moves) == 0, "a balanced cluster moves")
 		w.join("", 1000*gib)
 		w.command()

@@ -100,14 +100,13 @@ func (r *round) hopeless(p *part, s slot) string {
 	return ""
 }
 
-// cancel gives up one new replica of a reassignment, and keeps an old one instead. The other new replicas keep their records.
+// cancel gives up one new replica of a reassignment, and keeps an old one in its place in the list. The other new replicas keep
+// their records. It sets a new target, because the metadata's own cancellation would leave the old replica last.
 func (r *round) cancel(p *part, v Move, drop slot, keep int32, why string) {
-	target := append(slices.DeleteFunc(slices.Clone(p.Target()), func(id int32) bool { return id == drop.node.ID }), keep)
+	target := slices.Clone(p.Target())
+	target[slices.Index(target, drop.node.ID)] = keep
 	v.Action, v.Why, v.Replicas, v.Bytes = Cancel, why, target, 0
 	v.From, v.To = []Place{{Node: keep}}, []Place{drop.dir.place()}
-	if len(p.Adding) == 1 && len(p.Removing) == 1 {
-		v.Replicas, target = nil, original(p.Partition)
-	}
 	r.Moves, p.touched = append(r.Moves, v), true
 	r.mem.flights[p.key()] = flight{reason: v.Reason, target: target}
 }

@@ -11,6 +11,7 @@
 //	relief.go   moves replicas off directories that are filling
 //	racks.go    spreads partitions over more racks; owed_racks.go notes those that the planner has given up
 //	balance.go  evens out the load: first by preferred leaders, then by replicas, then between a node's directories
+//	successors.go  reorders followers, so that the partitions of a failed node go to all others
 //
 // transfers.go measures the replicas that lack records, progress.go sums that up, and setbacks.go limits the attempts.
 //

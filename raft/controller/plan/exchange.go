@@ -23,14 +23,14 @@ func exchangeLeaders(r *round, nodes *group) bool {
 	free := x.freeParts()
 	for _, p := range free {
 		for _, s := range p.slots[1:] {
-			if between := [2]*node{p.slots[0].node, s.node}; x.mayLead(s) {
+			if between := [2]*node{p.slots[0].node, s.node}; r.mayLead(s) {
 				x.offers[between] = append(x.offers[between], p)
 			}
 		}
 	}
 	for _, p := range slices.Backward(free) {
 		for _, s := range p.slots[1:] {
-			if !p.touched && x.mayLead(s) && x.try(p, s) {
+			if !p.touched && r.mayLead(s) && x.try(p, s) {
 				break
 			}
 		}
@@ -41,8 +41,7 @@ func exchangeLeaders(r *round, nodes *group) bool {
 // freeParts returns the partitions whose preferred leader may change, the quietest first.
 func (x exchange) freeParts() (free []*part) {
 	for i := range x.r.parts {
-		p := &x.r.parts[i]
-		if p.whole() && !p.touched && !p.topic.exempt && !x.r.rests(p) && (x.r.mem.asked || !p.topic.Internal) {
+		if p := &x.r.parts[i]; x.r.mayReorder(p) {
 			free = append(free, p)
 		}
 	}
@@ -52,8 +51,13 @@ func (x exchange) freeParts() (free []*part) {
 
 func sent(p *part) float64 { return p.weight(true)[outgoing] }
 
-func (x exchange) mayLead(s slot) bool {
-	return s.node.usable() && !s.dir.Full && (x.r.mem.asked || !s.node.lags)
+// mayReorder reports whether balance may change the order of a partition's replicas.
+func (r *round) mayReorder(p *part) bool {
+	return p.whole() && !p.touched && !p.topic.exempt && !r.rests(p) && (r.mem.asked || !p.topic.Internal)
+}
+
+func (r *round) mayLead(s slot) bool {
+	return s.node.usable() && !s.dir.Full && (r.mem.asked || !s.node.lags)
 }
 
 // try gives a partition to one of its followers, for one that sends at most half as much. It plans both moves or none.

@@ -195,8 +195,9 @@ func (r *round) start(p *part, action Action, reason raft.MoveReason, slots []sl
 		}
 	}
 	r.remember(p, v)
-	if action == Reorder {
-		v.From, v.To = []Place{{Node: p.slots[0].node.ID}}, []Place{{Node: slots[0].node.ID}}
+	if action == Reorder || action == Succeed {
+		i := int(flag(action == Succeed))
+		v.From, v.To = []Place{{Node: p.slots[i].node.ID}}, []Place{{Node: slots[i].node.ID}}
 	}
 	p.count(-1)
 	p.slots, p.moving, p.touched = slots, !r.forecast, !r.forecast

@@ -89,8 +89,9 @@ func (r *round) toOwnDisk(p *part, i int) bool {
 	return true
 }
 
-// replace gives a partition a new replica for each one that leaves, as far as there are nodes. Replicas outside the ISR are
-// replaced first. The target of a running reassignment is changed in the same way, and an operator's stays the operator's.
+// replace gives a partition a new replica for each one that leaves, as far as there are nodes. The new one takes the
+// old one's place in the list, and so its turn to lead. Replicas outside the ISR are replaced first. The target of a running
+// reassignment is changed in the same way, and an operator's stays the operator's.
 func (r *round) replace(p *part, reason raft.MoveReason, share float64, leaves func(slot) bool) {
 	if p.touched {
 		return
@@ -99,20 +100,19 @@ func (r *round) replace(p *part, reason raft.MoveReason, share float64, leaves f
 		r.pending = true // its size is not known in this round
 		return
 	}
-	slots := slices.DeleteFunc(slices.Clone(p.slots), leaves)
-	var stay []slot
+	slots, settled := slices.Clone(p.slots), slices.DeleteFunc(slices.Clone(p.slots), leaves)
 	touched := []*dir{p.source}
 	for _, inSync := range []bool{false, true} {
-		for _, s := range p.slots {
+		for i, s := range p.slots {
 			if !leaves(s) || slices.Contains(p.ISR, s.node.ID) != inSync {
 				continue
 			}
-			c := r.choose(p, slots, share)
+			c := r.choose(p, settled, share)
 			if kind, why := r.refusal(p, c); why != "" {
 				r.blockReplica(reason, kind, p, s, why)
-				stay = append(stay, s)
 			} else {
-				slots, touched = append(slots, p.newSlot(c.dir)), append(touched, c.dir)
+				slots[i] = p.newSlot(c.dir)
+				settled, touched = append(settled, slots[i]), append(touched, c.dir)
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func (r *round) replace(p *part, reason raft.MoveReason, share float64, leaves f
 		return
 	}
 	if r.rebuilding = r.rebuilding || reason == raft.MoveRepair; r.mayStart(p, touched...) {
-		r.start(p, Reassign, reason, append(slots, stay...))
+		r.start(p, Reassign, reason, slots)
 	} else {
 		r.queue(reason, p.cost*int64(len(touched)-1))
 	}

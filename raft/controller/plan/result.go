@@ -19,10 +19,11 @@ type Action string
 
 // The actions of moves.
 const (
-	Reassign   Action = "reassign" // replicas go to other nodes
-	Reorder    Action = "leader"   // another replica becomes the preferred leader, and nothing is copied
-	ChangeDisk Action = "disk"     // a replica goes to another directory of its node
-	Cancel     Action = "cancel"   // a new replica of a reassignment is given up
+	Reassign   Action = "reassign"  // replicas go to other nodes
+	Reorder    Action = "leader"    // another replica becomes the preferred leader, and nothing is copied
+	Succeed    Action = "successor" // another follower becomes the next to lead, and nothing is copied
+	ChangeDisk Action = "disk"      // a replica goes to another directory of its node
+	Cancel     Action = "cancel"    // a new replica of a reassignment is given up
 )
 
 // Move is a change of one partition.
@@ -38,7 +39,7 @@ type Move struct {
 	Bytes int64 `json:"bytes"`
 	// Why explains a cancellation. That of a move between directories is a ChangeDisk back to the source.
 	Why string `json:"why,omitempty"`
-	// Replicas is the target of Reassign and Reorder, and of a Cancel that leaves other new replicas. PartitionEpoch is the epoch that the planner saw.
+	// Replicas is the target of every action but ChangeDisk. PartitionEpoch is the epoch that the planner saw.
 	Replicas       []int32 `json:"replicas,omitempty"`
 	PartitionEpoch int32   `json:"-"`
 	// forOperator: the move changes the target of an operator's reassignment, which stays the operator's.

@@ -424,6 +424,11 @@ func (w *world) checkMove(in *Input, v Move, asked bool) {
 		w.expect(len(v.Replicas) == len(p.Target()), "the number of replicas changes: %+v", v)
 		w.expect(v.Reason < raft.MoveRelief || w.racks(v.Replicas) >= w.racks(p.Replicas), "racks are reduced: %+v", v)
 	}
+	for i, id := range v.Replicas {
+		old := slices.Index(p.Target(), id)
+		w.expect(v.Action != Reassign || old < 0 || old == i, "a replica that stays changes its place in %v: %+v", p.Target(), v)
+		w.expect(v.Action != Succeed || old >= 0 && (old == 0) == (i == 0), "more than the order of the followers changes in %v: %+v", p.Target(), v)
+	}
 	for _, from := range v.From {
 		dead := w.nodes[from.Node].down >= w.policy.RepairAfter && !w.img.Live(from.Node) || w.nodes[from.Node].stalled && lags(p, from.Node)
 		w.expect(v.Reason != raft.MoveRepair || dead || slices.Contains(p.Offline, from.Node), "repaired too early: %+v", v)

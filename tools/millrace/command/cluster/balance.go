@@ -25,6 +25,8 @@ disk and produce rate. The command also spreads partitions over racks and reliev
 millrace.balance.mode, and on a standalone broker with several disks. It ends when every figure is within 10% of its mean, or
 says what stays uneven and why. Ctrl-C ends the waiting, not the moves: --stop does that.
 
+Last, the command reorders followers, so that the other nodes share the leaderships of a node that fails. That copies nothing.
+
 --dry-run changes nothing. It prints each disk before and after, the moves with their reasons, and the bytes to copy.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {

@@ -193,8 +193,8 @@ func movesTable(moves []plan.Move) *cli.Table {
 	t := cli.NewTable("TOPIC", "PARTITION", "REASON", "FROM", "TO", "TO COPY")
 	for _, v := range moves {
 		size := units.FormatSize(v.Bytes)
-		if v.Action == plan.Reorder {
-			size = "leader only"
+		if v.Action == plan.Reorder || v.Action == plan.Succeed {
+			size = string(v.Action) + " only"
 		}
 		t.Row(v.Topic, v.Partition, v.Reason.String(), places(v.From), places(v.To), size)
 	}
