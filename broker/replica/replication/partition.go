@@ -1,8 +1,6 @@
 package replication
 
 import (
-	"fmt"
-
 	"millrace/broker/replica"
 	"millrace/engine"
 )
@@ -12,8 +10,6 @@ type Key struct {
 	Topic     [16]byte
 	Partition int32
 }
-
-func (k Key) String() string { return fmt.Sprintf("%x-%d", k.Topic[:4], k.Partition) }
 
 // Partition is the part of *replica.Partition that streams use.
 type Partition interface {

@@ -288,7 +288,7 @@ func (s *Sender) onFail(o *followerStream, m *message) {
 		s.open(o)
 	case m.code == failCorrupt && (o.state == flowing || o.state == draining):
 		s.n.o.Logger.Warn("follower received corrupt batches: leader reads its own copy again",
-			"partition", o.key.String(), "follower", s.peer, "from", o.received, "to", o.next, "text", m.text)
+			"topic", o.p.Log().Topic(), "partition", o.key.Partition, "follower", s.peer, "from", o.received, "to", o.next, "text", m.text)
 		s.verify(o)
 	default:
 		if m.code == failStopped {
@@ -430,7 +430,8 @@ func (s *Sender) backOff(o *followerStream, err error) {
 	// Only the first and the sixth failure in a row are logged. ErrStaleEpoch is normal: another broker leads now,
 	// and this one will soon apply that image.
 	if o.fails == 1 && !errors.Is(err, replica.ErrStaleEpoch) || o.fails == 6 {
-		s.n.o.Logger.Warn("replication stream refused, will retry", "partition", o.key.String(), "follower", s.peer, "fails", o.fails, "err", err)
+		s.n.o.Logger.Warn("replication stream refused, will retry",
+			"topic", o.p.Log().Topic(), "partition", o.key.Partition, "follower", s.peer, "fails", o.fails, "err", err)
 	}
 	s.setState(o, waiting)
 	o.due = s.now.Add(min(backoffMin<<min(o.fails-1, 10), backoffMax))
