@@ -112,33 +112,6 @@ func listedTopics(topics kadm.TopicDetails, patterns []string, internal bool, no
 	return selected
 }
 
-func newTopicAddPartitions(o *connect.ClientOptions) *cobra.Command {
-	var total int
-	cmd := &cobra.Command{
-		Use: "add-partitions TOPIC...", Short: "Raise the number of partitions", Args: cli.AtLeast(1),
-		RunE: func(cmd *cobra.Command, topics []string) error {
-			if total <= 0 {
-				return cli.Usagef("--partitions N is missing: write the new total number of partitions")
-			}
-			return o.Admin(cmd.Context(), func(ctx context.Context, admin *kadm.Client) error {
-				done, err := admin.UpdatePartitions(ctx, total, topics...)
-				if err != nil {
-					return err
-				}
-				return connect.Each(topics, func(topic string) error {
-					err := connect.Explain(done[topic].Err, done[topic].ErrMessage)
-					if err == nil {
-						cli.Linef(cmd.ErrOrStderr(), "%s has %s", topic, cli.NumberOf(total, "partition"))
-					}
-					return err
-				})
-			})
-		},
-	}
-	cmd.Flags().IntVarP(&total, "partitions", "p", 0, "new total number of partitions")
-	return cmd
-}
-
 // internalTopics says what the brokers keep in their own topics.
 var internalTopics = map[string]string{
 	"__consumer_offsets":  "the committed offsets and the state of all groups",
