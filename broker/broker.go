@@ -323,16 +323,22 @@ func (b *Broker) tick() {
 }
 
 // fail stops the broker's service after a fatal error: a failed write, metadata that cannot be applied, or another
-// process that registered with the same id. Later calls have no effect.
+// process that registered with the same id. The removal of the node ends it in the same way, but is logged as no error.
+// Later calls have no effect.
 func (b *Broker) fail(err error) {
 	b.failOnce.Do(func() {
 		b.serving.Store(false)
 		b.failure.Store(&err)
-		what := "fatal error: the broker shuts down"
-		if b.dirs != nil && b.dirs.Home().Failed() != nil {
-			what = "fatal error in the data directory: the broker acknowledges no more records and shuts down"
+		switch {
+		case b.dirs != nil && b.dirs.Home().Failed() != nil:
+			b.log.Error("fatal error in the data directory: the broker acknowledges no more records and shuts down", "error", err)
+		case membership.Removed(err):
+			b.log.Info("this node was removed from the cluster: the broker shuts down")
+		case errors.Is(err, raft.ErrVoteMoved):
+			b.log.Warn("the broker shuts down", "reason", err)
+		default:
+			b.log.Error("fatal error: the broker shuts down", "error", err)
 		}
-		b.log.Error(what, "error", err)
 		b.failed <- err
 	})
 }

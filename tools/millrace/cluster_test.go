@@ -270,6 +270,19 @@ func TestClusterRemoveSaysWhatIsLeftToDo(t *testing.T) {
 	}
 }
 
+func TestClusterRemoveGoesToAnotherNodeOfTheSameCluster(t *testing.T) {
+	at := func(node int32, cluster string) *fakeAdmin {
+		s := but(three(), 1, func(n *membership.NodeStatus) { n.Leads, n.Replicas, n.Draining = 0, 0, true })
+		s.AnsweredBy, s.ClusterID = node, cluster
+		return newFakeAdmin(t, s)
+	}
+	own, foreign, other := at(1, "a"), at(2, "b"), at(2, "a")
+	_, _, err := other.try(t.Context(), "remove", "1", "--admin-addr", own.Listener.Addr().String()+","+foreign.Listener.Addr().String())
+	if err != nil || len(own.posts)+len(foreign.posts) != 0 || len(other.posts) != 1 {
+		t.Errorf("%v; the node itself got %v, the other cluster %v, and the other node %v", err, own.posts, foreign.posts, other.posts)
+	}
+}
+
 func TestClusterBalanceAndSetRFWaitForTheMoves(t *testing.T) {
 	moving := func(n int) membership.ClusterStatus {
 		s := three()

@@ -16,8 +16,8 @@ const (
 
 // Leave implements Member.
 func (c *clustered) Leave(ctx context.Context) {
-	if c.session == nil {
-		return // it never entered the cluster
+	if c.session == nil || Removed(c.o.Failure()) {
+		return // it never entered the cluster, or no controller listens to it any more
 	}
 	WantsToStop(c)
 	if c.o.Failure() == nil { // a broker that has failed replicates nothing more

@@ -103,6 +103,13 @@ func (c *clustered) openNode(ctx context.Context, l net.Listener) error {
 	}
 }
 
+// Removed reports whether an error says that this node was removed from the cluster. The node learns that from its own metadata,
+// or from the refusal of another node.
+func Removed(err error) bool {
+	refused, _ := errors.AsType[*transport.Refusal](err)
+	return errors.Is(err, raft.ErrRemoved) || refused != nil && refused.Code == transport.RefusedRemoved
+}
+
 // explain adds to an error what an operator can do about it.
 func explain(err error) error {
 	refused, _ := errors.AsType[*transport.Refusal](err)
@@ -111,7 +118,7 @@ func explain(err error) error {
 		return fmt.Errorf("%w; its records are intact. To grow it, start this node without --bootstrap and --join, and the others with --join and "+
 			"empty data directories; then run millrace cluster add for each, and millrace cluster set-rf 3. If the others have started with "+
 			"--bootstrap, they are a separate cluster: keep clients away from it, and copy any records that it has taken", err)
-	case errors.Is(err, raft.ErrRemoved), refused != nil && refused.Code == transport.RefusedRemoved:
+	case Removed(err):
 		return fmt.Errorf("%w; the cluster does not accept this data directory again: start the node with --join and an empty one; "+
 			"if the cluster was recovered without this node, millrace cluster recover --rejoin lets it return with its partitions", err)
 	case refused != nil && refused.Code == transport.RefusedUnknown:

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"millrace/raft"
 	"millrace/tools/millrace/admin"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/command/connect"
 )
 
 func newClusterAdd(c *clusterClient) *cobra.Command {
@@ -84,6 +86,22 @@ func joinCommand(s *membership.ClusterStatus, id int32) string {
 	return fmt.Sprintf("  millrace --node-id %d raft-cluster --raft-addr HOST:PORT --peers %q --join", id, peers)
 }
 
+// otherThan returns a client for the first admin address that belongs to another node of the same cluster, because no node can
+// remove itself. s is the status that c has got. If there is no such address it returns c, whose node then says so.
+func (c *clusterClient) otherThan(ctx context.Context, s *membership.ClusterStatus, node int32) *clusterClient {
+	if s.AnsweredBy != node {
+		return c
+	}
+	for _, addr := range connect.SplitAddresses(c.addrs) {
+		one := *c
+		one.addrs = []string{addr}
+		if other, err := one.status(ctx); err == nil && other.ClusterID == s.ClusterID && other.AnsweredBy != node {
+			return &one
+		}
+	}
+	return c
+}
+
 func newClusterRemove(c *clusterClient) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
@@ -111,7 +129,7 @@ removes a voter if the remaining ones may not form a quorum.`,
 			case n.State == membership.NodeLive && !n.Draining && !force:
 				return fmt.Errorf("node %d is live and would get new partitions meanwhile: millrace cluster drain %d first", id, id)
 			}
-			if err := c.post(cmd.Context(), "remove", admin.RemoveRequest{Node: &id, Force: force}, nil); err != nil {
+			if err := c.otherThan(cmd.Context(), &s, id).post(cmd.Context(), "remove", admin.RemoveRequest{Node: &id, Force: force}, nil); err != nil {
 				return err
 			}
 			if n.Voter {
