@@ -262,6 +262,7 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	b.meta.Updates(b.follow)
 	b.tickers.Go(func() { b.mirrors.Run(b.workers.Context()) })
 	b.tickers.Go(func() { b.tier.Run(b.workers.Context(), b.partitions) })
+	b.tickers.Go(func() { b.overview.WatchTransactions(b.workers.Context()) })
 	b.tickers.Go(func() { b.healer.Run(b.workers.Context()) })
 	b.tickers.Go(func() { b.certificates.Run(b.workers.Context(), b.now) })
 	if err := b.member.Enter(ctx); err != nil {

@@ -32,12 +32,13 @@ func (b *Broker) newMember() membership.Member {
 			return b.view.ProposeItems(ctx, c)
 		},
 		CheckPorts: b.listeners.CheckPorts, Protocols: protocols, Report: b.report, Damaged: b.healer.Shuns, CheckRemovals: b.healer.CheckRemovals,
-		ProduceLatency: b.produceLatency,
-		LoopTurns:      func() (uint64, time.Duration) { return countAndSum(b.net.TurnTimes()) },
-		Loop:           func() *replication.Loop { return b.replicationLoop },
-		Admission:      func() *admission.Admission { return b.admission },
-		Clients:        func() int { return int(b.net.Stats().Conns) },
-		Go:             func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
+		OpenTransactions: func(ctx context.Context) []membership.OpenTransaction { return b.overview.OpenTransactions(ctx) },
+		ProduceLatency:   b.produceLatency,
+		LoopTurns:        func() (uint64, time.Duration) { return countAndSum(b.net.TurnTimes()) },
+		Loop:             func() *replication.Loop { return b.replicationLoop },
+		Admission:        func() *admission.Admission { return b.admission },
+		Clients:          func() int { return int(b.net.Stats().Conns) },
+		Go:               func(f func(context.Context)) { b.tickers.Go(func() { f(b.workers.Context()) }) },
 	})
 }
 
@@ -52,6 +53,7 @@ func (b *Broker) report() membership.Report {
 		due := b.dirs.Stats().Compaction
 		r.Faults.Compaction = membership.CompactionBacklog{LackingRoom: due.LackingRoom, Delay: membership.Milliseconds(due.Delay.Milliseconds())}
 		r.Faults.ProducerShortage = b.producerMemory.shortage()
+		r.HeldPartitions = b.overview.HeldPartitions()
 		r.MirrorProblems = b.mirrors.Problems()
 	}
 	return r

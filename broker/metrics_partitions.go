@@ -12,7 +12,7 @@ import (
 	"millrace/internal/promtext"
 )
 
-// WritePartitionMetrics writes, in Prometheus' text format, four metrics for each partition that this broker leads, and
+// WritePartitionMetrics writes, in Prometheus' text format, five metrics for each partition that this broker leads, and
 // the committed offsets and the lag of the groups that it coordinates. So each partition and each group of a cluster has
 // metrics on exactly one broker. The traffic of a topic is counted on each broker that has a replica of it.
 func (b *Broker) WritePartitionMetrics(ctx context.Context, w io.Writer) {
@@ -41,6 +41,9 @@ func (b *Broker) writePartitions(w io.Writer) {
 	}{
 		{"log_end_offset", "Offset after the last record; its rate is the records produced.", func(p *replica.Partition) int64 { return p.Log().AppendedEnd() }},
 		{"high_watermark", "Offset after the last record that consumers may read.", (*replica.Partition).HighWatermark},
+		{"last_stable_offset_lag", "Records below the high watermark that open transactions keep from read_committed consumers.", func(p *replica.Partition) int64 {
+			return max(p.HighWatermark()-p.LastStableOffset(), 0)
+		}},
 		{"log_start_offset", "Offset of the oldest record.", func(p *replica.Partition) int64 { return p.Log().LogStartOffset() }},
 		{"size_bytes", "Bytes of the leader's log.", func(p *replica.Partition) int64 { return p.Log().SizeBytes() }},
 	} {

@@ -29,6 +29,7 @@ var idleLabels = map[string][]string{
 	"group_committed_offset":     {"group", "topic", "partition"},
 	"group_lag":                  {"group", "topic", "partition"},
 	"group_lost_records":         {"group", "topic", "partition"},
+	"group_held_records":         {"group", "topic", "transactional_id", "producer_id"},
 	"group_lag_seconds":          {"group", "topic"},
 	"throttled_client_seconds":   {"quota", "user", "client_id", "ip"},
 }

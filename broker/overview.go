@@ -1,7 +1,12 @@
 package broker
 
 import (
+	"slices"
+	"time"
+
 	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/txn"
+	"millrace/broker/monitor/lag"
 	"millrace/broker/monitor/overview"
 )
 
@@ -9,12 +14,26 @@ import (
 func (b *Broker) newOverview() *overview.Collector {
 	return overview.New(overview.Options{
 		Meta: b.meta, Member: b.member, Partitions: b.partitions, Config: b.conf, Now: b.now, Counters: b.counters, Producers: b.producers, Clients: b.clients,
+		Transactions: b.openTransactions,
 		Coordinators: func(visit func(*group.Machine)) {
 			for _, c := range b.coordinators.GroupCoordinators() {
 				c.View(visit)
 			}
 		},
 	})
+}
+
+// openTransactions returns the transactions of some producers that this broker coordinates.
+func (b *Broker) openTransactions(producers []int64) (open []lag.Transaction) {
+	sorted, now := slices.Sorted(slices.Values(producers)), b.now()
+	b.coordinators.ViewTransactions(func(m *txn.Machine) {
+		m.EachOpen(func(id string, producer int64, start time.Time) {
+			if _, asked := slices.BinarySearch(sorted, producer); asked {
+				open = append(open, lag.Transaction{ProducerID: producer, ID: id, Open: now.Sub(start)})
+			}
+		})
+	})
+	return open
 }
 
 // Overview returns the collector of the cluster's state, for the admin page.

@@ -40,6 +40,8 @@ var (
 	HandOver       = add(141, "HandOver", Gob, Gob)
 	Pace           = add(142, "Pace", Gob, Gob)
 	StepBack       = add(143, "StepBack", Gob, Gob)
+	Transactions   = add(144, "Transactions", Gob, Gob)
+	EndWaits       = add(145, "EndWaits", Gob, Gob)
 )
 
 var table []Entry

@@ -159,8 +159,15 @@ func TestTopicOfABalancedClusterIsNotOnItsNewBrokerAlone(t *testing.T) {
 // The partitions of a failed broker go to all others, whether they belong to one topic or to many, and although the brokers' load differs.
 func TestSuccessorsOfEveryLeaderAreSpread(t *testing.T) {
 	for _, c := range []struct{ brokers, racks, factor, topics, partitions, most int }{
-		{3, 3, 3, 1, 150, 1}, {3, 3, 3, 150, 1, 1}, {3, 3, 3, 50, 3, 1}, {3, 3, 2, 1, 150, 2}, {4, 4, 2, 1, 120, 2},
-		{5, 5, 3, 1, 200, 2}, {5, 5, 3, 200, 1, 3}, {6, 3, 3, 1, 120, 2}, {6, 3, 3, 20, 12, 3},
+		{3, 3, 3, 1, 150, 1},
+		{3, 3, 3, 150, 1, 1},
+		{3, 3, 3, 50, 3, 1},
+		{3, 3, 2, 1, 150, 2},
+		{4, 4, 2, 1, 120, 2},
+		{5, 5, 3, 1, 200, 2},
+		{5, 5, 3, 200, 1, 3},
+		{6, 3, 3, 1, 120, 2},
+		{6, 3, 3, 20, 12, 3},
 	} {
 		w := newWorld(t)
 		for b := range c.brokers {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"millrace/broker/cluster/membership"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
 	"millrace/broker/request/view"
@@ -22,7 +23,8 @@ const (
 
 // ElectLeaders handles versions 0-2 (1: unclean elections). A preferred election makes the first replica the leader if it is live
 // and in sync, once it has all acknowledged records. An unclean one is for partitions without a leader and without a live eligible replica. It elects the live
-// replica with the longest log, and loses the records that only other replicas have. If the request has no topics, it is
+// replica with the longest log, and loses the records that only other replicas have. It also ends the wait of an elected
+// replica whose partition may have lost cached records. If the request has no topics, it is
 // for all partitions, and the answer omits those that need no election.
 func (h *Handlers) ElectLeaders(ctx context.Context, rc *request.Context, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	ctx, cancel := request.AdminDeadline(ctx, req.TimeoutMillis)
@@ -83,6 +85,7 @@ type election struct {
 	index    int32
 	optional bool // the request did not list the partition
 	unclean  bool
+	place    membership.LogPlace // set if an unclean election is wanted although the metadata has a leader
 	err      error
 }
 
@@ -90,6 +93,7 @@ type election struct {
 func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted []*election) error {
 	var list []raft.Election
 	var of []*election
+	led := map[int32][]membership.LogPlace{}
 	for _, e := range wanted {
 		t := img.Topic(e.topic)
 		if t == nil {
@@ -109,6 +113,9 @@ func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted
 		}
 		if e.err == nil {
 			list, of = append(list, c), append(of, e)
+		} else if kind == electUnclean && p.Leader != raft.NoLeader {
+			e.place = membership.LogPlace{Topic: t.ID, Partition: e.index}
+			led[p.Leader] = append(led[p.Leader], e.place)
 		}
 	}
 	command := func(part []raft.Election) raft.Command {
@@ -125,6 +132,12 @@ func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted
 			e = nil // an earlier proposal succeeded but its answer was lost, or another request made the election
 		}
 		of[i].err, of[i].unclean = electionFault(e), list[i].Unclean
+	}
+	ended := h.member.EndWaits(ctx, led)
+	for _, e := range wanted {
+		if ended[e.place] {
+			e.err, e.unclean = nil, true
+		}
 	}
 	return err
 }

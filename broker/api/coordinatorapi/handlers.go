@@ -10,6 +10,7 @@ import (
 	"millrace/broker/cluster/peercall"
 	"millrace/broker/config"
 	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/txn"
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/broker/request/topicname"
@@ -93,6 +94,13 @@ func (h *Handlers) GroupCoordinator(id string) (*GroupCoordinator, int16) {
 
 // GroupCoordinators returns all group coordinators on this broker.
 func (h *Handlers) GroupCoordinators() []*GroupCoordinator { return h.groups.all() }
+
+// ViewTransactions calls visit with each loaded transaction coordinator of this broker, under that coordinator's lock.
+func (h *Handlers) ViewTransactions(visit func(*txn.Machine)) {
+	for _, c := range h.txns.all() {
+		c.View(visit)
+	}
+}
 
 // Lead starts a coordinator if the partition, which this broker has begun to lead, is the log of one.
 func (h *Handlers) Lead(p *replica.Partition) {

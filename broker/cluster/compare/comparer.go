@@ -69,6 +69,7 @@ type entry struct {
 	own      Log
 	patience time.Duration
 	unclean  bool // the topic allows unclean elections
+	givenUp  bool // see Round.GiveUp
 	last     bool // the patience has ended, so this round decides
 
 	// needed are the replicas of which one, as a witness, ends the wait. All of them together end it too.
@@ -120,6 +121,16 @@ func (c *Comparer) Begin(now time.Duration) *Round {
 func needed(img *raft.Image, p *raft.Partition, self int32, own Log) []int32 {
 	onlyEligible := img.KeepsEligible() && own.End >= p.Flushed && !own.InDoubt
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == self || onlyEligible && !eligible(p, id) })
+}
+
+// GiveUp makes the round decide without the replicas that do not respond, for those named partitions in which all that do respond
+// may have lost cached records. It must be called before Add.
+func (r *Round) GiveUp(named func(*replica.Partition) bool) {
+	for _, e := range r.entries {
+		if e.own.InDoubt && named(e.p) {
+			e.givenUp, e.last = true, true
+		}
+	}
 }
 
 // Brokers returns the keys of Questions in ascending order.
@@ -217,6 +228,9 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 	var lead []*replica.Partition
 	for _, e := range r.entries {
 		left, silent := e.since+e.patience-now, e.awaited()
+		if e.givenUp && e.mayHaveLost(r.img) {
+			left, e.unclean = 0, true
+		}
 		switch {
 		case len(silent) > 0 && left > 0:
 			out.Waiting = append(out.Waiting, Waiting{e.p, silent, left})

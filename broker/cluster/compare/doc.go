@@ -19,8 +19,8 @@
 //
 // A log that may have lost records from its memory (engine.Log.InDoubt) is ranked like that of a witness, but ends no wait. If it is
 // elected itself and finds no witness, it needs all replicas. Its patience with a member of the ISR or ELR has no end, unless the topic
-// allows unclean elections: that replica may not have crashed at all. It then has the greatest log elected uncleanly, which may be its
-// own, so that followers, producers and operators learn of the possible loss.
+// allows unclean elections or an operator asks for one (Round.GiveUp): that replica may not have crashed at all. It then has the greatest
+// log elected uncleanly, which may be its own, so that followers, producers and operators learn of the possible loss.
 //
 // # Threads
 //

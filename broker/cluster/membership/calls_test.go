@@ -14,6 +14,7 @@ func TestCallsOfReleases(t *testing.T) {
 	testcalls.Method(t, protocolsMethod)
 	testcalls.Method(t, logSizesMethod)
 	testcalls.Method(t, compareMethod)
+	testcalls.Method(t, endWaitsMethod)
 	testcalls.Method(t, handOverMethod)
 	testcalls.Method(t, paceMethod)
 	testcalls.Method(t, stepBackMethod)

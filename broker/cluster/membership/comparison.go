@@ -12,6 +12,7 @@ import (
 	"millrace/engine"
 	"millrace/internal/logging"
 	"millrace/raft"
+	"millrace/raft/calls"
 	"millrace/raft/transport"
 )
 
@@ -31,10 +32,15 @@ type comparison struct {
 	waiting   atomic.Pointer[ComparisonWait]
 	// rounds gets a value after each round, if it has room.
 	rounds chan struct{}
-	lines  logging.Limiter
+	// impatient passes the requests of operators to compareElected.
+	impatient chan *impatience
+	endWaits  calls.Method[[]LogPlace, []LogPlace] // also calls this broker
+	lines     logging.Limiter
 }
 
-func (c *comparison) begin() { c.began, c.rounds = time.Now(), make(chan struct{}, 1) }
+func (c *comparison) begin() {
+	c.began, c.rounds, c.impatient = time.Now(), make(chan struct{}, 1), make(chan *impatience)
+}
 
 // serveComparisons responds to the elected replicas of other brokers from now on.
 func (c *clustered) serveComparisons() {
@@ -50,6 +56,7 @@ func (c *clustered) serveComparisons() {
 		}
 		return r.Respond(questions, time.Since(c.comparison.began)), nil
 	})
+	c.comparison.endWaits = endWaitsMethod.Serve(c.meta, c.endOwnWaits)
 }
 
 // noteEligibility records where this broker is eligible. It must be called before the registration.
@@ -71,6 +78,7 @@ func (n *node) compareElected(ctx context.Context) {
 		o.Patience = cmp.Or(n.o.Cluster.ComparePatience, compare.Patience)
 	}
 	comparer := compare.New(o)
+	var asked *impatience // for the next round only
 	for {
 		var again <-chan time.Time
 		began := time.Now()
@@ -78,6 +86,9 @@ func (n *node) compareElected(ctx context.Context) {
 		if round == nil {
 			n.comparison.waiting.Store(nil)
 		} else {
+			if asked != nil {
+				round.GiveUp(asked.names)
+			}
 			n.askReplicas(ctx, round)
 			if ctx.Err() != nil {
 				return
@@ -91,6 +102,10 @@ func (n *node) compareElected(ctx context.Context) {
 			n.handOverLeads(ctx, out.Commands)
 			again = time.After(max(compareAgain, time.Since(began)))
 		}
+		if asked != nil {
+			close(asked.done)
+			asked = nil
+		}
 		select {
 		case n.comparison.rounds <- struct{}{}:
 		default:
@@ -100,6 +115,7 @@ func (n *node) compareElected(ctx context.Context) {
 			return
 		case <-n.o.Partitions().UncomparedPoke():
 		case <-again:
+		case asked = <-n.comparison.impatient:
 		}
 	}
 }

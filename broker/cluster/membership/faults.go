@@ -12,6 +12,8 @@ type Report struct {
 	Certificates   []Certificate
 	MirrorProblems []string
 	Faults         Faults
+	// HeldPartitions are led by the broker, and have had the same open transaction at their last stable offset for some time.
+	HeldPartitions int
 }
 
 // Faults counts what is wrong in the partitions of one node.

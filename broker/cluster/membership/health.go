@@ -53,6 +53,7 @@ func (n *node) ownHealth() health {
 	return health{
 		DiskFull: slices.ContainsFunc(n.dirs.List(), (*dirs.Dir).Full), Certificates: r.Certificates, Authorizer: &authorizes, Release: r.Release,
 		Dirs: n.directories(), Faults: r.Faults, MirrorProblems: r.MirrorProblems, TokenSecret: n.tokenSecretMark(), Stalls: n.diskStalls(),
+		HeldPartitions: r.HeldPartitions,
 	}
 }
 

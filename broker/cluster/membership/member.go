@@ -67,6 +67,9 @@ type Member interface {
 	// ChooseGreatest names in each unclean election of list the live replica with the greatest leader epoch and log end: it
 	// lacks the fewest records. all is true if every live replica answered.
 	ChooseGreatest(ctx context.Context, list []raft.Election) (all bool)
+	// EndWaits asks the leaders of some partitions to go on without the replicas that they wait for after a crash, which is an
+	// unclean election. It returns the partitions that do. Only those with write caching wait without end.
+	EndWaits(ctx context.Context, byLeader map[int32][]LogPlace) (ended map[LogPlace]bool)
 	// Operator returns the calls by which an operator manages the cluster. The metadata must be open.
 	Operator() *Operator
 	// SharedSettings returns the names of the settings that have one value for all nodes.
@@ -113,6 +116,8 @@ type Options struct {
 
 	// Report returns what the other parts of the broker know about its health. It may be called as soon as Open runs.
 	Report func() Report
+	// OpenTransactions returns those of ClusterStatus. It is called only while the broker serves.
+	OpenTransactions func(context.Context) []OpenTransaction
 	// Damaged is as in controller.Options.
 	Damaged func(node int32, topic raft.UUID, partition int32) bool
 

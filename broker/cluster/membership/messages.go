@@ -26,6 +26,8 @@ var (
 	logEndsMethod = calls.Method[[]byte, []byte]{Entry: calls.LogEnds}
 	// compareMethod asks a broker for the logs with which an elected replica compares its own.
 	compareMethod = calls.Method[[]compare.Question, compare.Response]{Entry: calls.CompareLogs, Timeout: time.Second, MembersOnly: true}
+	// endWaitsMethod asks a broker to give up the replicas that some of its elected ones wait for. It returns those that go on.
+	endWaitsMethod = calls.Method[[]LogPlace, []LogPlace]{Entry: calls.EndWaits, Timeout: 10 * time.Second, MembersOnly: true}
 	// handOverMethod asks a leader to prepare planned changes of leaders, and a successor whether it is about to stop.
 	handOverMethod = calls.Method[handover.Question, handover.Answer]{Entry: calls.HandOver, Timeout: time.Second, MembersOnly: true}
 	// paceMethod asks a node how fast its disk and its followers are.
@@ -62,6 +64,8 @@ type health struct {
 	// Slow has the slow parts that the node has noticed, of any node. SteppedBack is as in SlowParts.
 	Slow        []pace.Finding `json:"slow,omitempty"`
 	SteppedBack bool           `json:"stepped_back,omitempty"`
+	// HeldPartitions is as in Report.
+	HeldPartitions int `json:"held_partitions,omitempty"`
 	Faults
 	MirrorProblems []string `json:"mirror_problems,omitempty"`
 }

@@ -28,6 +28,19 @@ type ClusterStatus struct {
 	VotesMove bool `json:"votes_move,omitempty"`
 	// CopiedSettings are in force whatever the nodes' files say, although no command is known to have set them.
 	CopiedSettings []CopiedSetting `json:"copied_settings,omitempty"`
+	// OpenTransactions has the oldest transactions that hold back groups.
+	OpenTransactions []OpenTransaction `json:"open_transactions,omitempty"`
+}
+
+// OpenTransaction is a transaction behind which groups have unread records.
+type OpenTransaction struct {
+	ProducerID int64 `json:"producer_id"`
+	// ID is the transactional id. It is empty if no coordinator has named it.
+	ID   string       `json:"transactional_id,omitempty"`
+	Open Milliseconds `json:"open_ms"`
+	// GroupCount counts these groups, and Groups names the first of them.
+	GroupCount int      `json:"group_count"`
+	Groups     []string `json:"groups"`
 }
 
 // NodeStatus is one node of a cluster.
@@ -128,6 +141,8 @@ type PartitionSummary struct {
 	UnderMinISR     int `json:"under_min_isr"`    // acks=all is refused
 	UnderReplicated int `json:"under_replicated"` // a replica is not in sync
 	Moving          int `json:"moving"`           // being reassigned
+	// Waiting is the part of Offline whose elected replica waits for other nodes. Faults.Comparing names them, and Leaderless does not.
+	Waiting int `json:"waiting,omitempty"`
 	// LeadersToMove counts the partitions that the controller will soon give back to their preferred leader.
 	LeadersToMove int `json:"leaders_to_move"`
 	// BytesToCopy is what reassignments and drains have left to copy; nil if a node has not reported its sizes.

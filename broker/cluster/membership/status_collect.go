@@ -79,9 +79,11 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 		}
 	}
 	o.askOpen(ctx, nodes)
-	s.VotesMove = o.addHealth(ctx, nodes)[s.Controller].MovesVotes
+	reports := o.addHealth(ctx, nodes)
+	s.VotesMove, s.OpenTransactions = reports[s.Controller].MovesVotes, o.openTransactions(ctx, reports)
 	o.addMoves(ctx, &s)
 	s.Partitions = countPartitions(img, nodes)
+	countWaiting(&s.Partitions, nodes)
 	s.Partitions.LeadersToMove = leadersToMove(img)
 	s.Partitions.BytesToCopy = o.bytesToCopy(ctx, img)
 	for id, n := range nodes {
@@ -95,6 +97,16 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 		s.Tolerance = toleranceOf(img, s.Nodes)
 	}
 	return s, nil
+}
+
+// openTransactions asks for the lag of all groups, which is costly, only if a leader has reported a partition that is held back.
+func (o *Operator) openTransactions(ctx context.Context, reports map[int32]health) []OpenTransaction {
+	for _, h := range reports {
+		if h.HeldPartitions > 0 {
+			return o.opts.OpenTransactions(ctx)
+		}
+	}
+	return nil
 }
 
 // addHealth adds what the reachable nodes report about themselves, and returns their reports.

@@ -17,11 +17,12 @@ func (o *Operator) StatusOrOwn(ctx context.Context) (ClusterStatus, error) {
 		own.Address, own.Rack = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), b.Rack
 	}
 	nodes := map[int32]*NodeStatus{id: own}
-	o.addHealth(ctx, nodes)
+	reports := o.addHealth(ctx, nodes)
 	partitions := countPartitions(img, nodes)
 	s := ClusterStatus{ClusterID: img.ClusterID, AnsweredBy: id, Controller: id, Level: int(img.Level), Nodes: []NodeStatus{*own}, Partitions: partitions}
 	s.LevelPossible = int(possibleLevel(img))
 	o.addMoves(ctx, &s)
+	s.OpenTransactions = o.openTransactions(ctx, reports)
 	return s, nil
 }
 

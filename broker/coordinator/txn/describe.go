@@ -98,3 +98,12 @@ func (s *Machine) ListTransactions(now time.Time, token any, f *Filter) Effects 
 	s.fx.Replies = append(s.fx.Replies, reply(token, 0, r))
 	return s.take()
 }
+
+// EachOpen calls visit with each transaction whose markers are not all written.
+func (s *Machine) EachOpen(visit func(id string, producerID int64, start time.Time)) {
+	for id, t := range s.ids {
+		if t.state == Ongoing || t.state.ending() {
+			visit(id, t.producerID, time.UnixMilli(t.startMs))
+		}
+	}
+}

@@ -54,7 +54,7 @@ func waysToALeader(s *membership.ClusterStatus) string {
 	if len(p.Leaderless) == 0 {
 		return ": start the nodes that hold them"
 	}
-	text := ": " + waitingList(p.Leaderless, p.Offline)
+	text := ": " + waitingList(p.Leaderless, p.Offline-p.Waiting)
 	starting := func(id int32) bool {
 		n, _ := s.Node(id)
 		return n.Reachable && n.State == membership.NodeFenced && !n.DiskHangs()
@@ -107,7 +107,7 @@ func comparisons(r *report) {
 			orItsDirectory(r.ClusterStatus, w.First), n.ID, w.Left.Duration().Round(time.Second))
 		if w.Endless {
 			end = fmt.Sprintf("Node %d may lack committed records, so it waits until the node that has them is live. "+
-				"A topic with write.caching goes on without them if you set unclean.leader.election.enable=true", n.ID)
+				"For a topic with write.caching, %s goes on without them", n.ID, uncleanElection(w.First))
 		}
 		r.add("%d partition(s) cannot be read or written until node %d has compared their logs with a node in brackets: %s. %s",
 			w.Count, n.ID, waitingList(w.First, w.Count), end)

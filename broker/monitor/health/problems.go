@@ -71,7 +71,7 @@ func rejections(r *report) {
 }
 
 func unavailablePartitions(r *report) {
-	if n := r.Partitions.Offline; n > 0 {
+	if n := r.Partitions.Offline - r.Partitions.Waiting; n > 0 { // comparisons reports the others
 		r.add("%d partition(s) without a leader cannot be read or written%s", n, leaderless(r.ClusterStatus))
 	}
 	if n := r.Partitions.UnderMinISR; n > 0 {

@@ -1,11 +1,13 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"millrace/broker/cluster/membership"
+	"millrace/broker/monitor/lag"
 )
 
 // Warnings returns what an operator should know although the cluster works.
@@ -14,6 +16,7 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	expiringCertificates(&r)
 	busyDisks(&r)
 	slowLinks(&r)
+	openTransactions(&r)
 	minISROne(&r)
 	for _, copied := range s.CopiedSettings {
 		r.add("%s", copied.Advice())
@@ -24,6 +27,22 @@ func Warnings(s *membership.ClusterStatus, now time.Time) []string {
 	obstacles(&r)
 	otherTokenSecrets(&r)
 	return r.lines
+}
+
+// openTransactions reports the groups that wait behind transactions. That is not a problem, because applications may keep theirs
+// open for minutes, and a timeout ends the others.
+func openTransactions(r *report) {
+	for _, o := range r.OpenTransactions {
+		var names []string
+		for _, name := range o.Groups {
+			names = append(names, fmt.Sprintf("%.200q", name))
+		}
+		if more := o.GroupCount - len(names); more > 0 {
+			names = append(names, fmt.Sprintf("and %d more", more))
+		}
+		t := lag.Transaction{ProducerID: o.ProducerID, ID: o.ID, Open: o.Open.Duration()}
+		r.add("%d group(s) (%s) have unread records behind %v: %s", o.GroupCount, strings.Join(names, ", "), t, t.Advice())
+	}
 }
 
 // minISROne reports partitions that could keep two copies of each record through the loss of a node, but do not insist on it.

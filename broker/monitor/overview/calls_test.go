@@ -14,4 +14,5 @@ func TestCallsOfReleases(t *testing.T) {
 	testcalls.Method(t, groupMethod)
 	testcalls.Method(t, producersMethod)
 	testcalls.Method(t, clientsMethod)
+	testcalls.Method(t, transactionsMethod)
 }

@@ -8,6 +8,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/coordinator/group"
 	"millrace/broker/monitor/clients"
+	"millrace/broker/monitor/lag"
 	"millrace/broker/monitor/producers"
 	"millrace/broker/replica"
 	"millrace/raft"
@@ -23,6 +24,8 @@ type Options struct {
 	Now        func() time.Time
 	// Coordinators calls visit with each loaded group coordinator of this broker, under that coordinator's lock.
 	Coordinators func(visit func(*group.Machine))
+	// Transactions returns the transactions of some producers that this broker coordinates, and that have not ended.
+	Transactions func(producers []int64) []lag.Transaction
 	// Counters returns the current counters of this broker.
 	Counters func() Counters
 	// Producers watches the producers of this broker.
@@ -33,16 +36,18 @@ type Options struct {
 
 // Collector collects the state of the cluster, and responds to the collectors of the other nodes.
 type Collector struct {
-	o          Options
-	timestamps *timestamps
+	o           Options
+	timestamps  *timestamps
+	standstills standstills
 
-	askCounters   calls.Method[int32, Counters]
-	askOffsets    calls.Method[[]membership.LogPlace, []Offsets]
-	askTimestamps calls.Method[[]position, []int64]
-	askGroups     calls.Method[int32, coordinated]
-	askGroup      calls.Method[string, foundGroup]
-	askProducers  calls.Method[time.Duration, producers.Observation]
-	askClients    calls.Method[time.Duration, clients.Observation]
+	askCounters     calls.Method[int32, Counters]
+	askOffsets      calls.Method[[]membership.LogPlace, []Offsets]
+	askTimestamps   calls.Method[[]position, []int64]
+	askGroups       calls.Method[int32, coordinated]
+	askGroup        calls.Method[string, foundGroup]
+	askProducers    calls.Method[time.Duration, producers.Observation]
+	askClients      calls.Method[time.Duration, clients.Observation]
+	askTransactions calls.Method[[]int64, []lag.Transaction]
 
 	status *shared[Status]
 	topics *shared[Topics]
@@ -69,6 +74,7 @@ func New(o Options) *Collector {
 	c.askGroup = serve(o.Meta, groupMethod, c.ownGroup)
 	c.askProducers = serve(o.Meta, producersMethod, o.Producers.Watch)
 	c.askClients = serve(o.Meta, clientsMethod, c.ownClients)
+	c.askTransactions = serve(o.Meta, transactionsMethod, c.ownTransactions)
 	return c
 }
 

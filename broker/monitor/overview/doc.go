@@ -12,7 +12,7 @@
 //
 // Nothing is collected without a caller. Callers share each collection, and it is repeated only after a pause that grows
 // with its size (shared.go). A lag in time needs a read of the log. Leaders cache those reads and limit their rate
-// (timestamps.go).
+// (timestamps.go). Only the last stable offsets are watched all the time, to tell lasting transactions from brief ones (standstills.go).
 //
 // # Incomplete results
 //

@@ -62,7 +62,7 @@ func (c *Collector) Groups(ctx context.Context) (*Groups, error) {
 	})
 }
 
-// coordinatorsByNode counts the partitions of the offsets topic, which may be nil, by leader.
+// coordinatorsByNode counts the partitions of a coordinators' topic, which may be nil, by leader.
 func coordinatorsByNode(topic *raft.Topic) map[int32]int {
 	leads := map[int32]int{}
 	if topic != nil {
@@ -103,12 +103,15 @@ func (c *Collector) ownGroups(ctx context.Context, _ int32) coordinated {
 
 // limit omits the groups with the lowest lag until the rest takes at most size bytes.
 func (r *coordinated) limit(size int) {
-	const groupBytes, topicBytes = 96, 48 // at most, beside the names
+	const groupBytes, topicBytes, holdBytes = 112, 60, 80 // at most, beside the names
 	slices.SortFunc(r.List, func(a, b GroupSummary) int { return cmp.Compare(b.Lag.Records, a.Lag.Records) })
 	for i, g := range r.List {
 		size -= groupBytes + len(g.Name)
 		for _, t := range g.Topics {
 			size -= topicBytes + len(t.Topic)
+		}
+		for _, h := range g.Holds {
+			size -= holdBytes + len(h.Topic) + len(h.Transaction.ID)
 		}
 		if size < 0 {
 			r.List, r.Omitted = r.List[:i], len(r.List)-i
@@ -122,10 +125,14 @@ func (m *measurement) summarize(g *group.Summary, coordinator int32) GroupSummar
 	s := GroupSummary{Name: g.ID, Type: g.Type, State: g.State, Coordinator: coordinator, Members: g.Size, Topics: make([]TopicLag, len(g.Topics))}
 	for i := range g.Topics {
 		total := m.total(g, &g.Topics[i])
-		s.Topics[i] = TopicLag{g.Topics[i].Topic, total}
+		s.Topics[i] = TopicLag{Topic: g.Topics[i].Topic, Lag: total}
 		s.Lag.Add(total.Records, total.Age)
 		s.Lag.Partial, s.Lag.Lost = s.Lag.Partial || total.Partial, s.Lag.Lost+total.Lost
+		for _, h := range m.holds(g, &g.Topics[i]) {
+			s.Held, s.Topics[i].Held, s.Holds = s.Held+h.Records, s.Topics[i].Held+h.Records, append(s.Holds, h)
+		}
 	}
+	s.Holds = oldestHolds(s.Holds)
 	return s
 }
 

@@ -33,6 +33,7 @@ func (p *PartitionLag) Lost() int64 { return lag.Lost(p.Records, p.Start, p.End)
 type measurement struct {
 	img        *raft.Image
 	offsets    map[raft.UUID][]Offsets
+	holders    map[raft.UUID][]*holder
 	timestamps map[position]int64
 	starts     map[string]*fromStart // by topic; filled on demand
 	failed     map[int32]error
@@ -51,6 +52,7 @@ func (c *Collector) measure(ctx context.Context, groups []*group.Summary) *measu
 		}
 	}
 	m.offsets, m.failed = c.offsets(ctx, slices.Collect(maps.Values(topics)))
+	m.holders = c.holders(ctx, m.img, m.offsets)
 
 	unread := m.unread(ctx, groups)
 	positions := slices.SortedFunc(maps.Keys(unread), func(a, b position) int { return cmp.Compare(unread[b], unread[a]) })

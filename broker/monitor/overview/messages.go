@@ -11,23 +11,25 @@ import (
 	"millrace/raft/calls"
 )
 
-// Timeouts of calls. A coordinator calls the leaders twice before it responds.
+// Timeouts of calls. A coordinator calls the leaders twice, and perhaps the transaction coordinators, before it responds.
 const (
-	countersTimeout    = time.Second
-	leaderTimeout      = 2 * time.Second
-	coordinatorTimeout = 2*leaderTimeout + 2*time.Second
+	countersTimeout     = time.Second
+	transactionsTimeout = time.Second
+	leaderTimeout       = 2 * time.Second
+	coordinatorTimeout  = 2*leaderTimeout + transactionsTimeout + time.Second
 )
 
 // The calls of this package. The request of countersMethod and groupsMethod is the id of the calling node, and that of
-// producersMethod and clientsMethod is the length of the window.
+// producersMethod and clientsMethod is the length of the window. That of transactionsMethod has producer ids.
 var (
-	countersMethod   = calls.Method[int32, Counters]{Entry: calls.Counters, Timeout: countersTimeout}
-	offsetsMethod    = calls.Method[[]membership.LogPlace, []Offsets]{Entry: calls.Offsets, Timeout: leaderTimeout, Large: true}
-	timestampsMethod = calls.Method[[]position, []int64]{Entry: calls.Timestamps, Timeout: leaderTimeout}
-	groupsMethod     = calls.Method[int32, coordinated]{Entry: calls.Groups, Timeout: coordinatorTimeout, Large: true}
-	groupMethod      = calls.Method[string, foundGroup]{Entry: calls.Group, Timeout: leaderTimeout}
-	producersMethod  = calls.Method[time.Duration, producers.Observation]{Entry: calls.Producers, Timeout: leaderTimeout}
-	clientsMethod    = calls.Method[time.Duration, clients.Observation]{Entry: calls.Clients, Timeout: leaderTimeout}
+	countersMethod     = calls.Method[int32, Counters]{Entry: calls.Counters, Timeout: countersTimeout}
+	offsetsMethod      = calls.Method[[]membership.LogPlace, []Offsets]{Entry: calls.Offsets, Timeout: leaderTimeout, Large: true}
+	timestampsMethod   = calls.Method[[]position, []int64]{Entry: calls.Timestamps, Timeout: leaderTimeout}
+	groupsMethod       = calls.Method[int32, coordinated]{Entry: calls.Groups, Timeout: coordinatorTimeout, Large: true}
+	groupMethod        = calls.Method[string, foundGroup]{Entry: calls.Group, Timeout: leaderTimeout}
+	producersMethod    = calls.Method[time.Duration, producers.Observation]{Entry: calls.Producers, Timeout: leaderTimeout}
+	clientsMethod      = calls.Method[time.Duration, clients.Observation]{Entry: calls.Clients, Timeout: leaderTimeout}
+	transactionsMethod = calls.Method[[]int64, []lag.Transaction]{Entry: calls.Transactions, Timeout: transactionsTimeout}
 )
 
 // Counters are the totals of one broker since its start, and some gauges.
@@ -40,10 +42,18 @@ type Counters struct {
 	DataFreeBytes                int64 // of all data directories together
 }
 
-// Offsets is what a leader reports about a partition. Each field may be lag.Unknown.
+// Offsets is what a leader reports about a partition. Each number may be lag.Unknown.
 type Offsets struct {
-	Start, End int64 // the log start offset and the high watermark
-	Bytes      int64 // the size of the leader's log
+	Start, End int64          // the log start offset and the high watermark
+	Bytes      int64          // the size of the leader's log
+	Held       *heldPartition // nil unless a transaction has held the partition back for lag.Brief
+}
+
+// heldPartition describes the transaction at which the last stable offset of a partition stands.
+type heldPartition struct {
+	Stable     int64
+	ProducerID int64
+	For        time.Duration // as long as the leader has seen it
 }
 
 // position is the offset from which a group has not read a partition.
@@ -59,12 +69,16 @@ type GroupSummary struct {
 	Members           int
 	Lag               lag.Total
 	Topics            []TopicLag // sorted by name
+	// Held is the part of the lag that lies behind open transactions. Holds has the oldest of these.
+	Held  int64
+	Holds []lag.Hold
 }
 
 // TopicLag is the lag of a group in one topic.
 type TopicLag struct {
 	Topic string
 	Lag   lag.Total
+	Held  int64 // as in GroupSummary
 }
 
 // coordinated is the response to groupsMethod.

@@ -63,6 +63,13 @@ func (c *Collector) WriteGroupMetrics(ctx context.Context, w io.Writer, escape f
 				}
 			}
 		})
+	each("millrace_group_held_records", "Part of a consumer group's lag that lies behind an open transaction, and that read_committed consumers "+
+		"cannot read yet; missing unless the transaction has held a partition back for 10 seconds.",
+		func(g *group.Summary, t *group.TopicCommits) {
+			for _, h := range m.holds(g, t) {
+				s.transaction(escape(h.Transaction.ID), h.Transaction.ProducerID, h.Records)
+			}
+		})
 }
 
 // writeLag writes the lag of a group in one topic. room is the number of series that are left for partitions without a commit.
@@ -101,6 +108,13 @@ func (s *sampleWriter) begin(name, group, topic string) {
 
 func (s *sampleWriter) partition(index int32, value int64) {
 	s.line = strconv.AppendInt(append(s.line[:s.prefix], `",partition="`...), int64(index), 10)
+	s.line = append(strconv.AppendInt(append(s.line, `"} `...), value, 10), '\n')
+	_, _ = s.w.Write(s.line)
+}
+
+func (s *sampleWriter) transaction(id string, producer, value int64) {
+	s.line = append(append(s.line[:s.prefix], `",transactional_id="`...), id...)
+	s.line = strconv.AppendInt(append(s.line, `",producer_id="`...), producer, 10)
 	s.line = append(strconv.AppendInt(append(s.line, `"} `...), value, 10), '\n')
 	_, _ = s.w.Write(s.line)
 }

@@ -10,7 +10,7 @@ import (
 	"millrace/raft"
 )
 
-var unknownOffsets = Offsets{lag.Unknown, lag.Unknown, lag.Unknown}
+var unknownOffsets = Offsets{Start: lag.Unknown, End: lag.Unknown, Bytes: lag.Unknown}
 
 // led returns a partition that this broker leads, or nil.
 func led(partitions *replica.Set, at membership.LogPlace) *replica.Partition {
@@ -25,11 +25,11 @@ func led(partitions *replica.Set, at membership.LogPlace) *replica.Partition {
 }
 
 func (c *Collector) ownOffsets(_ context.Context, places []membership.LogPlace) []Offsets {
-	all := make([]Offsets, len(places))
+	all, now := make([]Offsets, len(places)), c.o.Now()
 	for i, at := range places {
 		all[i] = unknownOffsets
 		if p := led(c.o.Partitions, at); p != nil {
-			all[i] = Offsets{p.Log().LogStartOffset(), p.HighWatermark(), p.Log().SizeBytes()}
+			all[i] = Offsets{p.Log().LogStartOffset(), p.HighWatermark(), p.Log().SizeBytes(), c.standstills.of(p, now)}
 		}
 	}
 	return all

@@ -72,9 +72,15 @@ func TestResultsByNameAreBounded(t *testing.T) {
 func TestGroupsThatLagMostFitIntoAResponse(t *testing.T) {
 	const groups, size, huge = 1000, 40_000, 1 << 62
 	var r coordinated
+	hold := lag.Hold{Transaction: lag.Transaction{ProducerID: huge, ID: strings.Repeat("t", 100), Open: huge}, Topic: "a", Records: huge, Partitions: 1 << 30, Partition: 1 << 30, Offset: huge}
 	for i := range int64(groups) {
 		total := lag.Total{Records: huge + i, Partial: true, Age: huge, Lost: huge}
-		r.List = append(r.List, GroupSummary{strings.Repeat("g", 200), "consumer", "CompletingRebalance", 1 << 30, 1 << 20, total, []TopicLag{{"a", total}, {"b", total}}})
+		r.List = append(r.List, GroupSummary{
+			strings.Repeat("g", 200), "consumer", "CompletingRebalance", 1 << 30, 1 << 20, total,
+			[]TopicLag{{"a", total, huge}, {"b", total, huge}},
+			huge,
+			[]lag.Hold{hold, hold},
+		})
 	}
 	r.limit(size)
 	body, err := calls.Gob.Encode(r)

@@ -52,7 +52,7 @@ func (m *measurement) uncommitted(g *group.Summary, topic *group.TopicCommits) (
 	}
 	sum = lag.Total{Records: records, Partial: unknown > 0}
 	for _, i := range f.byAge {
-		if _, has := slices.BinarySearchFunc(topic.Commits, i, func(c group.Commit, i int32) int { return cmp.Compare(c.Partition, i) }); !has {
+		if _, has := findCommit(topic, i); !has {
 			sum.Add(0, f.partitions[i].Age)
 			break
 		}

@@ -27,6 +27,8 @@ type groupRow struct {
 	Members     int      `json:"members"`
 	Topics      []string `json:"topics"`
 	TopicCount  int      `json:"topic_count"`
+	// Held is the part of the lag that lies behind open transactions.
+	Held int64 `json:"held,omitempty"`
 	lagData
 }
 
@@ -135,7 +137,7 @@ func (m *member) matches(search string) bool {
 }
 
 func groupRowOf(g *overview.GroupSummary) groupRow {
-	row := groupRow{cmp.Or(display(g.Name), "(empty name)"), "", g.Type, g.State, g.Coordinator, g.Members, []string{}, len(g.Topics), lagOf(g.Lag)}
+	row := groupRow{cmp.Or(display(g.Name), "(empty name)"), "", g.Type, g.State, g.Coordinator, g.Members, []string{}, len(g.Topics), g.Held, lagOf(g.Lag)}
 	if row.Name != g.Name {
 		row.ID = groupID(g.Name)
 	}
@@ -171,7 +173,7 @@ func pageGroups(ctx context.Context, n Node, query url.Values) (any, error) {
 func readersOf(topic string, groups []overview.GroupSummary) (readers []overview.GroupSummary) {
 	for _, g := range groups {
 		if i, ok := slices.BinarySearchFunc(g.Topics, topic, func(t overview.TopicLag, name string) int { return cmp.Compare(t.Topic, name) }); ok {
-			g.Lag = g.Topics[i].Lag
+			g.Lag, g.Held = g.Topics[i].Lag, g.Topics[i].Held
 			readers = append(readers, g)
 		}
 	}
@@ -196,6 +198,10 @@ func pageGroup(ctx context.Context, n Node, query url.Values) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	holds := make([]string, len(g.Holds))
+	for i, h := range g.Holds {
+		holds[i] = h.String()
+	}
 	var letters *deadLetterData
 	if g.Type == "share" {
 		letters, err = deadLettersOf(ctx, n, name)
@@ -206,7 +212,8 @@ func pageGroup(ctx context.Context, n Node, query url.Values) (any, error) {
 		Members     rows[memberRow]        `json:"members"`
 		Partitions  rows[readPartitionRow] `json:"partitions"`
 		DeadLetters *deadLetterData        `json:"dead_letters,omitempty"`
-	}{freshnessOf(g.Collected), groupRowOf(&g.GroupSummary), memberPage, partitionPage, letters}, err
+		Holds       []string               `json:"holds"`
+	}{freshnessOf(g.Collected), groupRowOf(&g.GroupSummary), memberPage, partitionPage, letters, holds}, err
 }
 
 // groupName returns the group that a query names with name or id.

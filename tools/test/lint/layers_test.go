@@ -63,7 +63,7 @@ var layers = map[string][]string{
 	"broker/protocol/errcode":   {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.
 	"broker/monitor/lag":      {"engine/batch"},
-	"broker/monitor/health":   {"broker/cluster/quorum", "broker/cluster/membership", "broker/cluster/pace", "engine/dirs", "raft"},
+	"broker/monitor/health":   {"broker/cluster/quorum", "broker/cluster/membership", "broker/cluster/pace", "broker/monitor/lag", "engine/dirs", "raft"},
 	"broker/monitor/overview": {"broker/monitor/clients", "broker/config", "broker/coordinator/group", "broker/monitor/lag", "broker/cluster/membership", "broker/monitor/producers", "broker/coordinator/recordlog", "broker/replica", "broker/request/topicname", "engine", "raft"},
 	// What producers send, and what they should change.
 	"broker/monitor/clients":   {"broker/security/auth", "broker/protocol/tagged"},

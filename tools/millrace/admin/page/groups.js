@@ -15,6 +15,7 @@ function groupState(g) {
 const lagText = (x) => atLeast(x.partial, x.lag, whole);
 const ageText = (x) => atLeast(x.partial, x.lag_ms, duration);
 const lostBadge = (x) => x.lost > 0 && [h("span.badge.bad", {title: "These records were deleted before the group read them"}, `${whole(x.lost)} deleted`), " "];
+const heldBadge = (x) => x.held > 0 && [h("span.badge.warn", {title: `${plural(x.held, "record")} of the lag ${x.held === 1 ? "is" : "are"} behind an open transaction`}, "transaction"), " "];
 const topicLink = (name) => h("a.plain", {href: topicURL(name)}, name);
 
 export const groupColumns = {
@@ -26,7 +27,7 @@ export const groupColumns = {
     cell: (g) => g.topic_count ? [g.topics.map((name, i) => [i > 0 && ", ", topicLink(name)]), g.topic_count > g.topics.length && h("span.tag", `+${g.topic_count - g.topics.length}`)] : unknown,
   },
   members: {title: "Members", sort: "-members", kind: "number.minor", cell: (g) => whole(g.members)},
-  lag: {title: "Lag", sort: "-lag", kind: "number", hint: "Records that are not read yet", cell: (x) => [lostBadge(x), lagText(x)]},
+  lag: {title: "Lag", sort: "-lag", kind: "number", hint: "Records that are not read yet", cell: (x) => [lostBadge(x), heldBadge(x), lagText(x)]},
   age: {title: "Lag in time", sort: "-age", kind: "number", hint: "Age of the oldest record that is not read yet", cell: ageText},
 };
 
@@ -84,10 +85,11 @@ function deadLetters(d, data) {
       !d.dropped && h("p.aside", "The first dead letter creates the topic."));
 }
 
-function groupDetails({group: g, members, partitions, dead_letters}, data) {
+function groupDetails({group: g, members, partitions, dead_letters, holds}, data) {
   return [
     h("div", g.lost > 0 && h("div.alert.bad", h("p", h("b", `${plural(g.lost, "record")} ${g.lost === 1 ? "was" : "were"} deleted before the group read ${g.lost === 1 ? "it" : "them"}`),
       ". Its consumers continue as their ", h("code", "auto.offset.reset"), " says. The broker log names the cause."))),
+    h("div", holds.length > 0 && h("div.alert.warn", holds.map((text) => h("p", h("b", "Open transaction"), `: ${text}.`)))),
     facts(["Lag", lagText(g)], ["Lag in time", ageText(g)], ["Members", whole(g.members), !g.members && g.lag > 0 ? "warn" : ""],
       ["Topics", whole(g.topic_count)], ["Type", g.type], ["Coordinator", `node ${g.coordinator}`]),
     section("members", "Members", null, table(memberColumns, members, {

@@ -140,7 +140,9 @@ LAG is the number of records that the group has not read. AGE is the age of the 
 the topic. The total of each group is printed on standard error, so that the table has only partitions. With --json every
 object has its group's total_lag instead.
 
-A further line, or lost in JSON, counts the records that were deleted before the group read them. They are part of LAG.`,
+A further line, or lost in JSON, counts the records that were deleted before the group read them. They are part of LAG.
+So are the records behind a transaction that has been open for 10 seconds, which read_committed consumers cannot read yet. A
+further line names that transaction, as do held, held_by and held_by_producer in JSON. It needs the same permission as AGE.`,
 		Args: func(cmd *cobra.Command, names []string) error {
 			if all == (len(names) > 0) {
 				return cli.Usagef("group describe takes either the names of groups or --all")
@@ -161,6 +163,7 @@ A further line, or lost in JSON, counts the records that were deleted before the
 					return err
 				}
 				addAges(ctx, client, groups)
+				addHolds(ctx, client, groups)
 				err = connect.Each(names, func(name string) error { return failed[name] })
 				names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return failed[name] != nil })
 				if err != nil && len(names) == 0 {
@@ -179,7 +182,7 @@ A further line, or lost in JSON, counts the records that were deleted before the
 func writeGroups(cmd *cobra.Command, names []string, groups map[string]describedGroup, asJSON bool) error {
 	t := cli.NewTable("GROUP", "STATE", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "CLIENT", "HOST", "EPOCH", "TYPE", "AGE")
 	if asJSON {
-		t.Columns = append(t.Columns[:len(t.Columns)-1], "AGE MS", "TOTAL LAG", "LOST")
+		t.Columns = append(t.Columns[:len(t.Columns)-1], "AGE MS", "TOTAL LAG", "LOST", "HELD", "HELD BY", "HELD BY PRODUCER")
 	}
 	var totals strings.Builder
 	for _, name := range names {
@@ -188,6 +191,9 @@ func writeGroups(cmd *cobra.Command, names []string, groups map[string]described
 		cli.Linef(&totals, "%s: %s", name, totalText(total, g.members))
 		if total.Lost > 0 {
 			cli.Linef(&totals, "%s: %s", name, lostText(g.lines, total.Lost))
+		}
+		for _, h := range g.holds() {
+			cli.Linef(&totals, "%s: %v", name, h)
 		}
 		if len(g.lines) == 0 {
 			g.lines = make([]groupLag, 1)
@@ -204,7 +210,8 @@ func writeGroups(cmd *cobra.Command, names []string, groups map[string]described
 	return err
 }
 
-// lastCells returns the cell AGE, or for JSON the age in milliseconds, the group's total and the lost records. An unknown value is nil.
+// lastCells returns the cell AGE, or for JSON the age in milliseconds, the group's total, and the lost and held records.
+// An unknown value is nil.
 func lastCells(l *groupLag, total lag.Total, asJSON bool) []any {
 	var text, millis, records any
 	if d, known := l.age.(time.Duration); known {
@@ -214,7 +221,7 @@ func lastCells(l *groupLag, total lag.Total, asJSON bool) []any {
 		records = total.Records
 	}
 	if asJSON {
-		return []any{millis, records, l.lost}
+		return append([]any{millis, records, l.lost}, l.hold.cells()...)
 	}
 	return []any{text}
 }

@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -24,6 +25,7 @@ type groupLag struct {
 	epoch                any   // of the member
 	start                int64 // the log start offset
 	lost                 int64 // the part of lag that is deleted
+	hold                 *hold // set by addHolds
 }
 
 // describedGroup is a group of any type.
@@ -33,16 +35,24 @@ type describedGroup struct {
 	lines       []groupLag
 }
 
+// partitions yields one line for each partition in which the group has a lag.
+func (g *describedGroup) partitions() iter.Seq[*groupLag] {
+	return func(yield func(*groupLag) bool) {
+		for i := range g.lines {
+			switch l := &g.lines[i]; {
+			case l.topic == nil:
+			case i > 0 && l.topic == g.lines[i-1].topic && l.partition == g.lines[i-1].partition: // of another member of a share group
+			case g.kind == "share" && l.committed == nil: // its start offset is chosen at the first fetch
+			case !yield(l):
+				return
+			}
+		}
+	}
+}
+
 // total sums up the lag of a group. Its Age is lag.Unknown unless addAges has run or nothing is unread.
 func (g *describedGroup) total() (sum lag.Total) {
-	for i, l := range g.lines {
-		// The members of a share group may have lines for the same partition.
-		if l.topic == nil || i > 0 && l.topic == g.lines[i-1].topic && l.partition == g.lines[i-1].partition {
-			continue
-		}
-		if g.kind == "share" && l.committed == nil { // its start offset is chosen at the first fetch
-			continue
-		}
+	for l := range g.partitions() {
 		age, known := l.age.(time.Duration)
 		if !known && l.lag != int64(0) {
 			age = lag.Unknown

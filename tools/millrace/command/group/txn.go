@@ -274,15 +274,9 @@ func findHanging(ctx context.Context, admin *kadm.Client, producers kadm.Describ
 	if len(open) == 0 {
 		return nil, nil
 	}
-	known, err := admin.ListTransactions(ctx, slices.Collect(maps.Keys(open)), []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+	running, err := runningTransactions(ctx, admin, slices.Collect(maps.Keys(open)))
 	if err != nil {
 		return nil, err
-	}
-	running := kadm.DescribedTransactions{}
-	if len(known) > 0 {
-		if running, err = admin.DescribeTransactions(ctx, known.TransactionalIDs()...); err != nil {
-			return nil, err
-		}
 	}
 	for _, x := range running {
 		open[x.ProducerID] = slices.DeleteFunc(open[x.ProducerID], func(p kadm.DescribedProducer) bool { return x.Topics.Lookup(p.Topic, p.Partition) })
@@ -292,4 +286,21 @@ func findHanging(ctx context.Context, admin *kadm.Client, producers kadm.Describ
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
 	return hanging, nil
+}
+
+// runningTransactions returns the transactions of some producers whose markers are not all written, as far as the client may describe
+// them. After an error it returns those of the coordinators that have responded.
+func runningTransactions(ctx context.Context, admin *kadm.Client, producers []int64) (map[int64]kadm.DescribedTransaction, error) {
+	known, listing := admin.ListTransactions(ctx, producers, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+	if len(known) == 0 { // kadm would describe all
+		return nil, listing
+	}
+	described, err := admin.DescribeTransactions(ctx, known.TransactionalIDs()...)
+	running := map[int64]kadm.DescribedTransaction{}
+	for _, x := range described {
+		if x.Err == nil {
+			running[x.ProducerID] = x
+		}
+	}
+	return running, errors.Join(listing, err)
 }

@@ -203,7 +203,9 @@ With --all, do so for all topics.
 
 --unclean elects an out-of-sync replica for partitions that have no leader. Records that only the unavailable replicas have
 are LOST, even if they were acknowledged. Restart one of those replicas instead if you can. A replica that is still copying the
-partition again may lack nearly all records; "millrace cluster status" names such replicas.`,
+partition again may lack nearly all records; "millrace cluster status" names such replicas.
+
+In a topic with write.caching, --unclean also ends the wait for in-sync replicas that have not returned from a crash.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			how, what := kadm.ElectPreferredReplica, "all topics"
 			if unclean {

@@ -343,6 +343,8 @@ const scenes = {
   },
 };
 
+scenes.transaction = () => require("./page_transaction.js")({page, urls, markup, row, see, check});
+
 async function main() {
   const browser = await chromium.launch({executablePath, args: flags});
   try {
