@@ -94,7 +94,7 @@ func (s *service) launch(m *raft.Mirror) {
 
 func (s *service) placer(img *raft.Image) func(string, int) ([][]int32, error) {
 	return func(_ string, count int) ([][]int32, error) {
-		return controller.NewPlacer(img).Place(count, 3, s.n.w.rng.Uint64())
+		return controller.NewPlacer(img).AnySuccessors().Place(count, 3, s.n.w.rng.Uint64())
 	}
 }
 

@@ -55,7 +55,7 @@ func (w *world) toggleCaching() {
 // recreate deletes a topic under its clients, and creates another one with its name.
 func (w *world) recreate() {
 	t := w.plan.topics[w.rng.IntN(len(w.plan.topics))]
-	if _, err := controller.NewPlacer(w.log.Head()).Place(t.partitions, t.rf, 0); err != nil {
+	if _, err := controller.NewPlacer(w.log.Head()).AnySuccessors().Place(t.partitions, t.rf, 0); err != nil {
 		return // too many brokers are away
 	}
 	w.tracef("%s is deleted, and created again", t.name)
@@ -71,7 +71,7 @@ func (w *world) grow() {
 	t := w.plan.topics[w.rng.IntN(len(w.plan.topics))]
 	topic := w.log.Head().Topic(t.name)
 	first := topic.Partition(0)
-	a, err := controller.NewPlacer(w.log.Head()).Place(1, len(first.Replicas)-len(first.Removing), w.rng.Uint64())
+	a, err := controller.NewPlacer(w.log.Head()).AnySuccessors().Place(1, len(first.Replicas)-len(first.Removing), w.rng.Uint64())
 	if err != nil || t.partitions == 4 {
 		return // too many brokers are away, or it is enough
 	}

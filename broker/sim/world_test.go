@@ -395,7 +395,7 @@ func (w *world) place(t *topicPlan) [][]int32 {
 		return [][]int32{t.replicas}
 	}
 	for range 100 {
-		a, err := controller.NewPlacer(w.log.Head()).Place(t.partitions, t.rf, w.rng.Uint64())
+		a, err := controller.NewPlacer(w.log.Head()).AnySuccessors().Place(t.partitions, t.rf, w.rng.Uint64())
 		if err != nil {
 			w.fail("placement: %v", err)
 		}

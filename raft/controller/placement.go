@@ -24,6 +24,7 @@ type load struct {
 	racks             map[int32]string
 	topic             topicLoad
 	avoid             map[int32]int // brokers that get a replica only if no other can; the higher, the later
+	anySuccessors     bool          // see Placer.AnySuccessors
 }
 
 // topicLoad counts the same for the topic that is being placed, so that no broker takes all of it.
@@ -100,6 +101,9 @@ func (l *load) next(candidates, have []int32, first bool, tie uint64) int32 {
 
 // compareSuccessors compares two brokers by the partitions in which they succeed a leader: those of the topic, and all.
 func (l *load) compareSuccessors(leader, a, b int32) (inTopic, inAll int) {
+	if l.anySuccessors {
+		return 0, 0
+	}
 	x, y := succession{leader, a}, succession{leader, b}
 	return cmp.Compare(l.topic.successions[x], l.topic.successions[y]), cmp.Compare(l.successions[x], l.successions[y])
 }

@@ -21,6 +21,13 @@ type Placer struct {
 // reads all partitions; Census.Placer does not.
 func NewPlacer(m *raft.Image) *Placer { return &Placer{m: m, l: loadOf(m)} }
 
+// AnySuccessors makes p ignore successors, and returns it. It is for simulations, whose recorded seeds reproduce rare histories
+// only with the assignments that they have had.
+func (p *Placer) AnySuccessors() *Placer {
+	p.l.anySuccessors = true
+	return p
+}
+
 // Place assigns replicas to the partitions of a new topic. Equal arguments after equal calls give equal assignments.
 // seed differs by topic, so that ties are resolved differently.
 func (p *Placer) Place(partitions, replicationFactor int, seed uint64) ([][]int32, error) {
