@@ -301,3 +301,6 @@ func (p *testPartition) describe() string {
 	defer p.mu.Unlock()
 	return fmt.Sprintf("epoch %d leading %t followed %t in %+v stored %v streamIDs %v followers %v", p.epoch, p.leading, p.followed, p.in, p.stored, p.streamIDs, p.followers)
 }
+
+// String is for the messages of tests. The broker's log names the topic instead.
+func (k Key) String() string { return fmt.Sprintf("%x-%d", k.Topic[:4], k.Partition) }
