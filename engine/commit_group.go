@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 
 	"millrace/engine/capacity"
 	"millrace/engine/disk"
@@ -17,6 +18,10 @@ import (
 //	unflushed bytes:  | waiting for a group | being written: 1/writingShare | waiting for a flush |
 //
 // The journal thus waits behind few bytes, and producers are acknowledged evenly instead of all at once.
+//
+// Where a flush blocks the writes to its file (disk.FlushBlocksWrites), that pipeline would write a third of the bytes between two
+// flushes. There writes and flushes alternate instead: groups begin until the first one is written, and one flush follows when all are.
+// That only delays flushes and groups, so the invariants of a group are the same.
 const (
 	groupsUsual = 2
 	groupsMax   = 16
@@ -93,11 +98,17 @@ func (f *flight) state() (x flightState) {
 			x.writing += g.bytes
 			x.writes += g.parts
 		}
+		x.flushWaits = x.flushWaits || g.written && !g.dsync && g.cover == nil
 	}
 	if x.groups = len(f.groups); x.groups > 0 {
 		x.oldest = f.groups[0].file
 	}
 	return x
+}
+
+// writesTo reports whether a write to the file is under way.
+func (f *flight) writesTo(file *wal.File) bool {
+	return slices.ContainsFunc(f.groups, func(g *group) bool { return g.file == file && !g.written && g.ops > 0 })
 }
 
 // overlapsFiles reports whether a kept file may begin beside the groups in flight, which then lie in the current one.
@@ -192,7 +203,7 @@ func (s *Shard) flushWritten() {
 			cover = g
 		}
 	}
-	if cover == nil || disabledrules.NoFlush {
+	if cover == nil || disabledrules.NoFlush || s.commits.alternating && s.flight.writesTo(cover.file) {
 		return
 	}
 	for _, g := range s.flight.groups {
@@ -319,9 +330,10 @@ func (s *Shard) queueGroup(g *group) {
 	for _, c := range g.commits {
 		c.seal(g.file, flushed)
 	}
-	// A durable write in a kept file would count as a write under way while it waits for the journal.
+	// A durable write in a kept file would count as a write under way while it waits for the journal. Where writes and flushes
+	// alternate, its flush would also come out of turn.
 	streams := g.file.Kept() != nil && len(s.flight.groups) > 0 && g.bytes >= s.commits.further()
-	g.dsync = !g.file.Fresh() && !streams && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
+	g.dsync = !g.file.Fresh() && !streams && !s.commits.alternating && s.oneWrite(g) && s.tuner.WantsDsync(g.bytes)
 	if disabledrules.NoFlush {
 		g.dsync = false
 	}

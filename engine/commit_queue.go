@@ -17,6 +17,8 @@ type commits struct {
 	window      int      // bytes being written from which on no group beyond groupsUsual begins
 	shareMin    int      // least share and window at present
 	unheldMin   int      // shareMin while the admission holds no producer; 0: there is no pipeline
+	flushBlocks bool     // a flush of a kept file blocks the writes to it
+	alternating bool     // writes and flushes take turns at present; only the driver sets it, and so may read it without mu
 	spares      []*group // groups not in use; sparesMax of them when nothing is under way
 	enough      int      // payload bytes from which on the open commit is worth a group beside those in flight
 	kickPending bool     // an append has woken the driver, which has not reached submitNext since
@@ -30,10 +32,11 @@ type flightState struct {
 	groups          int
 	writing, writes int       // bytes and writes of those whose writes are under way
 	oldest          *wal.File // of the first one
+	flushWaits      bool      // a group is written, and its flush waits for the writes under way
 }
 
 func newCommits(o *Options) commits {
-	q := commits{nextLSN: 1, share: groupBytesMax}
+	q := commits{nextLSN: 1, share: groupBytesMax, flushBlocks: o.Keep.flushBlocks}
 	if !o.Keep.twoGroups {
 		q.unheldMin = min(o.writeBytes, groupBytesMin)
 	}
@@ -89,9 +92,14 @@ func (q *commits) divide(w *wal.File, unflushed int, held bool) {
 	if q.shareMin = q.unheldMin; held {
 		q.shareMin = min(q.shareMin, heldGroupBytesMin)
 	}
-	if q.share, q.window = groupBytesMax, 0; w != nil && w.Kept() != nil && q.shareMin > 0 {
+	pipeline := w != nil && w.Kept() != nil && q.shareMin > 0
+	// The admission holds bulk producers for the sake of small ones, whose commits must not wait for the writes behind them.
+	q.alternating = pipeline && q.flushBlocks && !held
+	if q.share, q.window = groupBytesMax, 0; pipeline {
 		q.share = min(max(unflushed/groupShare, q.shareMin), groupBytesMax)
-		q.window = min(max(unflushed/writingShare, q.shareMin), groupsUsual*groupBytesMax)
+		if q.window = groupsUsual * groupBytesMax; !q.alternating {
+			q.window = min(max(unflushed/writingShare, q.shareMin), q.window)
+		}
 	}
 }
 
@@ -115,6 +123,8 @@ func (q *commits) worthGroup() bool {
 	switch f := &q.flight; {
 	case f.groups == 0:
 		return true
+	case f.flushWaits:
+		return false
 	case f.groups < groupsUsual:
 	case f.groups == groupsMax || f.writing >= q.window || f.writes > groupPartsMax:
 		return false

@@ -172,6 +172,9 @@ func (e *Engine) open() error {
 		e.countsLinks = disk.IsLinked(f)
 	}
 	e.rotates = e.o.FS == disk.OS() && disk.Rotates(e.o.Dir)
+	if e.o.FS == disk.OS() && disk.FlushBlocksWrites(e.o.Dir) {
+		e.o.Keep.flushBlocks = true
+	}
 	e.meta, e.report.SameBoot, err = openMeta(&e.o)
 	if err != nil {
 		return err

@@ -39,6 +39,9 @@ type KeepOptions struct {
 	// EraseAfter is the longest life of a kept file, and of a record in any other WAL file (wal_erasure.go). Default: ten days.
 	EraseAfter time.Duration
 
+	// flushBlocks is what Open has found out with disk.FlushBlocksWrites.
+	flushBlocks bool
+
 	// For tests of this package.
 	anyDisk   bool          // keep on a disk that rotates or is nearly full, and beside a WAL on another disk
 	anyShare  bool          // a shard is busy however little of a file keepable batches fill

@@ -10,6 +10,7 @@ import (
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
+	"millrace/engine/internal/window"
 	"millrace/internal/testkit/must"
 )
 
@@ -32,9 +33,15 @@ func (r *keptRig) offer() {
 // operations in any order.
 func TestAPowerCutInAFullPipelineLosesNothingAcknowledged(t *testing.T) {
 	t.Parallel()
+	t.Run("overlapping", func(t *testing.T) { cutPowerInAFullPipeline(t, false, 1) })
+	t.Run("alternating", func(t *testing.T) { cutPowerInAFullPipeline(t, true, 4) })
+}
+
+func cutPowerInAFullPipeline(t *testing.T, flushBlocks bool, step int) {
+	t.Parallel()
 	deep, betweenFiles := 0, 0
-	for turns := range 60 {
-		r := newKeptRig(t, 1, func(o *Options) { o.writeBytes, o.RingBytes = 16<<10, 8<<20 })
+	for turns := 0; turns < 60; turns += step {
+		r := newKeptRig(t, 1, func(o *Options) { o.writeBytes, o.RingBytes, o.Keep.flushBlocks = 16<<10, 8<<20, flushBlocks })
 		r.write(3<<20 + turns<<14)
 		s, l := r.e.shards[0], r.e.Logs()[0]
 		for range 1 + turns%15 {
@@ -60,8 +67,38 @@ func TestAPowerCutInAFullPipelineLosesNothingAcknowledged(t *testing.T) {
 		maps.DeleteFunc(r.want[0], func(offset int64, _ []byte) bool { return offset >= end })
 		r.check()
 	}
-	if deep < 20 || betweenFiles < 5 {
+	if deep < 20/step || betweenFiles < 5/step {
 		t.Errorf("%d cuts have met more than two groups, and %d of them two files", deep, betweenFiles)
+	}
+}
+
+func TestAFlushThatWouldBlockWritesWaitsForThem(t *testing.T) {
+	t.Parallel()
+	for _, flushBlocks := range []bool{false, true} {
+		var s *Shard
+		flushes, besideWrites := 0, 0
+		r := newKeptRig(t, 1, func(o *Options) {
+			o.writeBytes, o.RingBytes, o.Keep.flushBlocks = 16<<10, 8<<20, flushBlocks
+			o.onWindow = func(w window.ID) {
+				if s == nil || w != window.WALFlush || s.flight.groups[0].file.Kept() == nil {
+					return
+				}
+				if flushes++; s.flight.writesTo(s.flight.groups[0].file) {
+					besideWrites++
+				}
+			}
+		})
+		r.write(3 << 20)
+		s = r.e.shards[0]
+		for l := r.e.Logs()[0]; flushes < 20 && r.bytes < 32<<20; s.kept.step() {
+			for l.AppendedEnd()-l.AckEnd() < 40 {
+				r.offer()
+			}
+			s.Poll()
+		}
+		if flushes < 20 || (besideWrites == 0) != flushBlocks {
+			t.Errorf("flushBlocks %v: %d of %d flushes began beside a write", flushBlocks, besideWrites, flushes)
+		}
 	}
 }
 

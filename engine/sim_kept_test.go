@@ -25,7 +25,7 @@ func (s *sim) chooseKeeping() {
 		BatchBytes: []int{0, 100, 100, 100, 100, 200, 200, 1000}[s.rng.IntN(8)],
 		EraseAfter: []time.Duration{time.Second, 16 * time.Second, 16 * time.Hour}[s.rng.IntN(3)],
 		anyDisk:    true, anyShare: true, BytesPerSecond: []int64{1, 1, 64 << 10}[s.rng.IntN(3)], eraBytes: int64(1+s.rng.IntN(6)) * s.o.WALFileBytes, grown: 1,
-		twoGroups: s.seed%10 == 0,
+		twoGroups: s.seed%10 == 0, flushBlocks: s.seed%5 == 2,
 	}
 }
 

@@ -69,6 +69,10 @@ func fileSystemCheck(o Options, freeWanted int64) []Finding {
 	default:
 		findings = append(findings, weak("data", text+": it copies on write or caches, so direct overwrites are slow", "use ext4 or XFS"))
 	}
+	if dir, err := machine.Existing(o.DataDir); err == nil && disk.FlushBlocksWrites(dir) {
+		findings = append(findings, note("data", "before Linux 6.18 a flush on XFS blocks the writes to its file: on a volume with a long latency, bulk producers can lose a fifth of their rate",
+			"use Linux 6.18 or later for such a volume"))
+	}
 	if free < freeWanted {
 		findings = append(findings, weak("data", fmt.Sprintf("only %s free", sizeText(free)), "free some space: a full disk refuses records"))
 	}
