@@ -13,6 +13,7 @@ type setup int
 const (
 	oneNode setup = iota
 	withTLS
+	withThreads // oneNode without io_uring
 	onRAM
 	withStore // one node of Millrace with a tier store
 	threeNodes
@@ -23,6 +24,7 @@ const (
 	volumeWithStore // withStore on a model volume
 	threeVolumes    // threeNodes, each with a model volume
 	farVolume       // oneNode on a model volume with a long latency
+	farWithThreads  // farVolume without io_uring
 	ownServers      // the row starts what it needs
 )
 
@@ -30,8 +32,10 @@ const (
 var onVolumes = map[setup]setup{oneNode: oneVolume, withStore: volumeWithStore, threeNodes: threeVolumes}
 
 func (s setup) onVolume() bool {
-	return s == oneVolume || s == volumeWithStore || s == threeVolumes || s == farVolume
+	return s == oneVolume || s == volumeWithStore || s == threeVolumes || s.far()
 }
+
+func (s setup) far() bool { return s == farVolume || s == farWithThreads }
 
 func (s setup) nodes() int {
 	if s == threeNodes || s == threeVolumes || s == besideOne || s == withPeerTLS || s == farLink {
@@ -82,15 +86,32 @@ func comparedRows() []*workload {
 	return slices.Concat(
 		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), sharingRows(oneNode), backlogRows(), []*workload{wideRow()},
 		toolRows(), []*workload{shareGroupRow(), compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), transactionRows(), []*workload{secured},
-		optional(&ram), sharingRows(withStore),
+		optional(withoutUring(batchRow(16, 100, 4), withThreads), &ram), sharingRows(withStore),
 		replicatedRows(threeNodes, w1), optional(replicatedRow(batchRow(16, 100, 2*clusterNodes))), []*workload{replicatedRow(keyedRow()), heldRow()},
 		sharingRows(threeNodes), replicaRows(w1), farLinkRows(w1), sharingRows(oneVolume), sharingRows(volumeWithStore),
-		replicatedRows(threeVolumes, w1), sharingRows(threeVolumes), sharingRows(farVolume), featureRows())
+		replicatedRows(threeVolumes, w1), sharingRows(threeVolumes), sharingRows(farVolume),
+		optional(farRowsWithoutUring()...), featureRows())
 }
 
 func optional(rows ...*workload) []*workload {
 	for _, r := range rows {
 		r.optional = true
+	}
+	return rows
+}
+
+// withoutUring moves a row to a setup in which Millrace has no io_uring, as in a container.
+func withoutUring(r *workload, s setup) *workload {
+	r.id, r.title, r.setup = r.id+"-pwrite", r.title+", without io_uring", s
+	return r
+}
+
+// farRowsWithoutUring returns the loads that need the most operations in flight.
+func farRowsWithoutUring() (rows []*workload) {
+	for _, r := range sharingRows(farVolume) {
+		if r.id == "V-far-solo-bulk" || r.id == "V-far-solo-old" {
+			rows = append(rows, withoutUring(r, farWithThreads))
+		}
 	}
 	return rows
 }

@@ -18,7 +18,7 @@ import (
 type volumeShape struct {
 	gb, mb, iops float64
 	latency      time.Duration
-	farLatency   time.Duration // of the setup farVolume
+	farLatency   time.Duration // of the setups that are far
 }
 
 func (v *volumeShape) addFlags(fs *flag.FlagSet) {
@@ -32,7 +32,7 @@ func (v *volumeShape) addFlags(fs *flag.FlagSet) {
 // of returns the shape of the volumes of a setup.
 func (v *volumeShape) of(s setup) *volumeShape {
 	shape := *v
-	if s == farVolume {
+	if s.far() {
 		shape.latency = v.farLatency
 	}
 	if s.nodes() > 1 {

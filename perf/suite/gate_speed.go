@@ -16,7 +16,7 @@ import (
 // The slices are short, so the rows with three replicas measure the first seconds of a cluster.
 var speedRows = []string{
 	"B16-100", "W1", "W2", "Q-lz4-8", "Q-none-1", "Q-lz4-250", "Q-zstd-250", "D-bulk8", "C-first-250", "C-calm", "C-wide", "Keys",
-	"W1x3", "Q-lz4-8x3", "Q-lz4-250x3",
+	"B16-100-pwrite", "W1x3", "Q-lz4-8x3", "Q-lz4-250x3",
 }
 
 // A loss is the factor by which the tested binary is worse than the other one.

@@ -70,6 +70,9 @@ func (s *suite) prepareMillrace(srv *server, w *workload) error {
 		if w.setup == farLink {
 			n.AddArgs("--raft-advertised-addr", advertised[i])
 		}
+		if w.setup == withThreads || w.setup == farWithThreads {
+			n.AddArgs("--io", "pwrite")
+		}
 		n.AddArgs("--config", config, "--log-level", "warn", "--wal-bytes", strconv.FormatInt(srv.wal, 10))
 		if ring := w.ringBytes(); ring > 0 {
 			n.AddArgs("--ring-bytes", strconv.FormatInt(ring, 10))
