@@ -17,18 +17,23 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
-      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs SeaweedFS with it
+          go-version: 1.26.x # go.mod would select 1.26.0, without the later fixes
+          check-latest: true
+      - uses: mamba-org/setup-micromamba@v3 # .ci/run installs SeaweedFS with it
       - name: Run all checks as root, which mounts and network namespaces need
         run: |
           sudo git config --system --add safe.directory "$PWD"
-          sudo env PATH="$PATH" .ci/run
-      - uses: actions/upload-artifact@v4
+          # setup-go restores and saves the runner user's caches, so root uses those and gives them back.
+          builds=$(go env GOCACHE) modules=$(go env GOMODCACHE)
+          mkdir -p "$builds" "$modules"
+          trap 'sudo chown -R "$(id -u):$(id -g)" "$builds" "$modules"' EXIT
+          sudo env PATH="$PATH" GOCACHE="$builds" GOMODCACHE="$modules" .ci/run
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: logs
