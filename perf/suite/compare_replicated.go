@@ -59,7 +59,7 @@ func replicatedRows(s setup, waiting *workload) (rows []*workload) {
 // replicatedBacklogRow returns the load of a consumer that reads from the disks of all nodes.
 func replicatedBacklogRow() *workload {
 	r := batchRow(16, 100, 8*clusterNodes) // fewer producers may leave the disks time to copy the batches to segments
-	r.note = "The backlog was written at full speed, so Millrace reads it [batch by batch](docs/internals/experiments.md#what-limits-three-replicas)."
+	r.note = "The backlog was written at full speed, so Millrace reads it from [kept files](docs/internals/kept-files.md#reading)."
 	r.id, r.title, r.run, r.backlog = "backlog", "A consumer reads a backlog of 16 KiB batches from the disks", loadColdBacklog, r.args
 	r.cold, r.counted, r.unflushed, r.rounds, r.overhead = true, false, true, calmMin, 2*hostReclaims
 	r.prepare = func(ctx context.Context, c *comparison, p *contender) error {

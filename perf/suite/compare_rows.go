@@ -145,14 +145,21 @@ func batchRows() []*workload {
 	read.args = append(read.args, "-m", "end-to-end", "--consumers", "2")
 	deleted.id, deleted.title, deleted.counted, deleted.deleting = "B64-retention", "Batches of 64 KiB while retention deletes", false, true
 	deleted.settings = map[string]string{"segment.bytes": strconv.Itoa(16 << 20), "retention.bytes": strconv.Itoa(16 << 20)}
+	long := batchRow(1000, 4, 4)
+	long.id, long.title, long.counted, long.deleting = "B1000-long", long.title+", for 30 s at a time", false, true
+	long.rounds, long.window, long.unflushed = 3, 30*time.Second, true
+	long.settings = map[string]string{"segment.bytes": strconv.Itoa(256 << 20), "retention.bytes": strconv.Itoa(3 << 29)}
+	long.note = "A slice is long enough for the kernel to hold Kafka to the rate of its writeback. Retention keeps 6 GiB, more than may be dirty on this machine."
 	return append([]*workload{batchRow(16, 100, 4), batchRow(64, 100, 4), small, batchRow(1000, 4, 4), batchRow(16, 1000, 4), read, deleted},
-		optional(batchRow(64, 1000, 4), batchRow(64, 4, 4))...)
+		optional(long, batchRow(64, 1000, 4), batchRow(64, 4, 4))...)
 }
 
 // clientRows returns the loads of small requests and of client libraries.
 func clientRows() []*workload {
-	many := benchRow("P50", "50 idempotent clients, 1 KiB, 100 partitions", 100, "-c", "2000", "--clients", "50", "--idempotent", "--linger", "5")
-	many.size = recordLarge
+	// Fifty client libraries would take most of a small machine, so the row sends such requests without them.
+	many := benchRow("P50", "50 idempotent producers, 40 records of 1 KiB a request, 100 partitions", 100,
+		raw(50, 1, "--idempotent", "--batch-records", "20", "--request-partitions", "2")...)
+	many.size, many.counted, many.diskBound = recordLarge, true, true
 	rdkafka := sameLoad("S1", "One librdkafka producer, 128 tasks, 256 B")
 	rdkafka.counted = true
 	stream := sameLoad("W10", "One client that fills batches of up to 1 MB, 16 partitions")
@@ -161,10 +168,11 @@ func clientRows() []*workload {
 		optional(rdkafka, stream, sameLoad("W8", "128 tasks on 32 clients, 16 partitions, 256 B"))...)
 }
 
+// jsonRows returns the loads of compressed batches. They are compressed in advance, since a client would take more CPU time than the broker.
 func jsonRows() []*workload {
 	row := func(codec string) *workload {
 		r := benchRow("J-"+codec, "JSON in "+codec+" batches, counted before compression", 16,
-			"--stream", "-c", "30000", "--json-values", "--compression", codec, "--batch", "262144", "--linger", "5")
+			raw(4, 5, "--json-values", "--compression", codec, "--batch", "262144")...)
 		r.unit, r.size, r.counted = unitMB, recordLarge, true
 		return r
 	}
