@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"millrace/internal/testkit/must"
 	"os"
 	"path/filepath"
 	"testing"
 	"unsafe"
+
+	"millrace/internal/testkit/must"
 
 	"golang.org/x/sys/unix"
 )
