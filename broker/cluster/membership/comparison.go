@@ -36,6 +36,7 @@ type comparison struct {
 	impatient chan *impatience
 	endWaits  calls.Method[[]LogPlace, []LogPlace] // also calls this broker
 	lines     logging.Limiter
+	leaders   waitingLeaders
 }
 
 func (c *comparison) begin() {
@@ -54,7 +55,9 @@ func (c *clustered) serveComparisons() {
 		if len(questions) > compare.QuestionsMax {
 			return compare.Response{}, errLogEnds
 		}
-		return r.Respond(questions, time.Since(c.comparison.began)), nil
+		now := time.Since(c.comparison.began)
+		c.comparison.leaders.note(questions, now)
+		return r.Respond(questions, now), nil
 	})
 	c.comparison.endWaits = endWaitsMethod.Serve(c.meta, c.endOwnWaits)
 }

@@ -44,8 +44,12 @@ func (c *clustered) watchRejoin() {
 
 // countRejoining updates and returns the result of Rejoining.
 func (c *clustered) countRejoining() int {
-	n := rejoining(c.meta.Image(), c.o.NodeID, c.outOfService)
-	c.rejoining.Store(int64(n))
+	n := rejoining(c.meta.Image(), c.o.NodeID, func(topic raft.UUID, partition int32) bool {
+		return c.outOfService(topic, partition) || c.comparison.leaders.waits(LogPlace{topic, partition})
+	})
+	if c.rejoining.Store(int64(n)); n == 0 {
+		c.comparison.leaders.end()
+	}
 	return n
 }
 
@@ -61,13 +65,13 @@ func (c *clustered) outOfService(topic raft.UUID, partition int32) bool {
 }
 
 // rejoining counts the replicas of a broker that are outside their ISR and can return to it. That excludes partitions
-// without a leader, which may wait for a node that starts only when this one is ready, and replicas that are out of service.
+// without a leader, which may wait for a node that starts only when this one is ready, and replicas that cannot catch up.
 // It also excludes replicas that a reassignment adds: the partition has its replication factor without them.
-func rejoining(img *raft.Image, id int32, outOfService func(topic raft.UUID, partition int32) bool) (n int) {
+func rejoining(img *raft.Image, id int32, stuck func(topic raft.UUID, partition int32) bool) (n int) {
 	img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
 			if slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) &&
-				p.Leader != raft.NoLeader && !outOfService(t.ID, int32(i)) {
+				p.Leader != raft.NoLeader && !stuck(t.ID, int32(i)) {
 				n++
 			}
 		}
