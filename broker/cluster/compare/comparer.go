@@ -232,10 +232,10 @@ func (c *Comparer) Finish(r *Round, now time.Duration) (out Outcome, err error) 
 			left, e.unclean = 0, true
 		}
 		switch {
-		case len(silent) > 0 && left > 0:
-			out.Waiting = append(out.Waiting, Waiting{e.p, silent, left})
 		case e.mayHaveLost(r.img) && !e.unclean && len(e.eligibleOf(silent)) > 0:
 			out.Waiting = append(out.Waiting, Waiting{e.p, e.eligibleOf(silent), -1})
+		case len(silent) > 0 && left > 0:
+			out.Waiting = append(out.Waiting, Waiting{e.p, silent, left})
 		case e.greatest != raft.NoBroker && r.img.Serves(e.meta, e.greatest) && e.mayHaveLost(r.img):
 			h.acceptLoss(e, e.greatest, &out)
 		case e.greatest != raft.NoBroker && r.img.Serves(e.meta, e.greatest):

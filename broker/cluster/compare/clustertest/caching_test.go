@@ -18,18 +18,18 @@ import (
 // TestUncleanElectionEndsTheWaitOfALogInDoubt: node 2 is eligible and stays down. Node 1 has a longer log than the elected node 3.
 func TestUncleanElectionEndsTheWaitOfALogInDoubt(t *testing.T) {
 	t.Parallel()
-	t.Run("asked at the leader", func(t *testing.T) { endWait(t, 3) })
-	t.Run("asked at another node", func(t *testing.T) { endWait(t, 1) })
+	t.Run("asked at the leader", func(t *testing.T) { endWait(t, 3, time.Millisecond) })
+	t.Run("asked at another node before the patience ends", func(t *testing.T) { endWait(t, 1, time.Hour) })
 }
 
-func endWait(t *testing.T, asked int32) {
+func endWait(t *testing.T, asked int32, patience time.Duration) {
 	t.Parallel()
 	f := shortened(t, all)
 	for _, id := range []int32{1, 3} { // a damaged list of the logs with unflushed records puts all logs in doubt
 		crashed(t, f.Nodes[id])
 		must.OK(t, os.WriteFile(filepath.Join(f.Nodes[id].Dir, format.UnflushedName), []byte("damaged"), 0o600))
 	}
-	f.Start(patient(time.Millisecond), 1, 3)
+	f.Start(patient(patience), 1, 3)
 	if line := awaitProblem(f, 1, "millrace topic elect-leader t --unclean --partitions 0"); !strings.Contains(line, "t:0 [2]") {
 		t.Error(line)
 	}
@@ -37,6 +37,8 @@ func endWait(t *testing.T, asked int32) {
 	if p := s.Partitions; p.Offline != 1 || p.Waiting != 1 || s.Nodes[2].Leads != 0 {
 		t.Errorf("node 3 leads %d of %+v", s.Nodes[2].Leads, p)
 	}
+	// Node 2 may be started only when the others are ready, and clients may reach only ready nodes.
+	eventually.True(t, "both nodes to be ready", func() bool { return f.Broker(1).Ready() && f.Broker(3).Ready() })
 
 	f.ElectUncleanly(asked, "t")
 	awaitRecords(f, 1, 3)
