@@ -116,7 +116,7 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 	promtext.Metric(w, "metadata_log_bytes", st.LogBytes, "Bytes of the metadata log on this node's disk.")
 	p := membership.CountPartitions(img)
 	promtext.Metric(w, "cluster_partitions", p.Total, "Partitions of the cluster.")
-	promtext.Metric(w, "cluster_partitions_offline", p.Offline, "Partitions without a leader.")
+	promtext.Metric(w, "cluster_partitions_offline", p.Offline+b.member.WaitingLeaders(), "Partitions without a leader, including those for which this node is elected and waits for other nodes.")
 	promtext.Metric(w, "cluster_partitions_under_replicated", p.UnderReplicated, "Partitions with fewer in-sync replicas than replicas.")
 	promtext.Metric(w, "cluster_partitions_under_min_isr", p.UnderMinISR, "Partitions with fewer in-sync replicas than min.insync.replicas: acks=all is refused.")
 	promtext.Metric(w, "cluster_partitions_moving", p.Moving, "Partitions that are being reassigned.")

@@ -73,7 +73,7 @@ func (b *Broker) engineOptions(s config.Sizes) (engine.Options, error) {
 		Dir: b.opts.DataDir, FS: disk.OS(), IO: mode, Shards: s.Shards,
 		WALBytes: s.WALBytes, WALFileBytes: s.WALFileBytes, RingBytes: s.RingBytes, CommitBytesMax: s.CommitBytesMax,
 		OpenFilesMax: segmentFilesMax(openFilesMax()), Cleaner: b.conf.Cleaner, RetentionInterval: b.conf.RetentionCheckInterval(),
-		Keep: b.conf.Keep(), ReadMemory: b.conf.NewReadMemory(b.opts.Cache.Spare), ProducerMemory: b.producerMemory.ProducerMemory,
+		Keep: b.conf.Keep(), ReadMemory: b.conf.NewReadMemory(s, b.opts.Cache.Spare), ProducerMemory: b.producerMemory.ProducerMemory,
 		NodeID: b.nodeID, Now: b.now, OnFailed: b.fail, OnCommit: func(s *engine.Shard) { b.member.Flush(s) },
 		OnRetention: b.expired.Add, Suspect: b.healer.Suspect, Heals: b.opts.Cluster != nil || b.opts.TierStore != nil,
 		Warn: func(format string, args ...any) { b.log.Warn(fmt.Sprintf(format, args...)) },

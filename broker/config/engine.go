@@ -56,6 +56,6 @@ func (b *Broker) Keep() engine.KeepOptions {
 }
 
 // NewReadMemory returns the memory for reads of kept WAL files. spare is that of engine.CacheOptions.
-func (b *Broker) NewReadMemory(spare func() int64) *engine.ReadMemory {
-	return engine.NewReadMemory(b.long("millrace.read.buffer.bytes"), b.long("millrace.read.map.bytes"), spare)
+func (b *Broker) NewReadMemory(s Sizes, spare func() int64) *engine.ReadMemory {
+	return engine.NewReadMemory(s.ReadBufferBytes, b.long("millrace.read.map.bytes"), spare)
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"math"
 
 	"millrace/engine"
 )
@@ -26,6 +27,8 @@ type Sizes struct {
 	NetworkMemoryBytes int64
 	// SendfileMemoryBytes is the page cache that the sockets of consumers may hold.
 	SendfileMemoryBytes int64
+	// ReadBufferBytes is the memory for reads of kept WAL files, before it grows.
+	ReadBufferBytes int64
 	// ProducerMemoryBytes is the heap for the state of idempotent and transactional producers.
 	ProducerMemoryBytes int64
 	// DriversApart: each shard has a thread of its own instead of an event loop, which would also serve connections.
@@ -63,6 +66,7 @@ func (b *Broker) Sizes(m Machine) Sizes {
 		WALFileBytes: b.long("millrace.wal.file.bytes"), CommitBytesMax: b.CommitBytesMax(),
 		NetworkMemoryBytes:  b.long("queued.max.request.bytes"),
 		SendfileMemoryBytes: m.MemoryBytes / 4,
+		ReadBufferBytes:     min(b.long("millrace.read.buffer.bytes"), cmp.Or(m.MemoryBytes/16, math.MaxInt64)),
 		ProducerMemoryBytes: b.ProducerMemoryBytes(m),
 	}
 	large := m.Cores >= largeCores

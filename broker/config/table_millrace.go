@@ -149,7 +149,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.read.buffer.bytes", Type: Long, Default: "67108864", Valid: atLeast(0),
-		Doc: "Memory into which the broker reads kept WAL files, for all consumers and followers together. The more of it slow consumers hold, the smaller responses become.",
+		Doc: "Memory into which the broker reads kept WAL files, for all consumers and followers together. The broker takes at most 1/16 of the machine's memory for it. The more of it slow consumers hold, the smaller responses become.",
 	},
 	{
 		Name: "millrace.read.map.bytes", Type: Long, Default: "2147483648", Valid: atLeast(0),

@@ -10,7 +10,6 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/protocol/errcode"
-	"millrace/broker/replica/replication"
 	"millrace/engine"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/testcluster"
@@ -135,7 +134,7 @@ func TestNodeWithAFullDiskRetreatsAndReturns(t *testing.T) {
 
 	// The leader of the idle partition keeps offering a stream. The node must not return to the ISR by it.
 	idle := f.Broker(a).Meta.Image().Partition("idle", 0)
-	refused := fmt.Sprintf("partition=%s follower=%d fails=6", replication.Key{Topic: f.Broker(a).Meta.Image().Topic("idle").ID}, full)
+	refused := fmt.Sprintf("topic=idle partition=0 follower=%d fails=6", full)
 	eventually.True(t, "the sixth refusal of a stream", func() bool { return strings.Contains(logged.String(), refused) })
 	if now := f.Broker(a).Meta.Image().Partition("idle", 0); now.PartitionEpoch != idle.PartitionEpoch {
 		t.Errorf("the idle partition has changed from %+v to %+v", idle, now)

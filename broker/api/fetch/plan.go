@@ -14,7 +14,7 @@ func (r *fetchRequest) plan(plan *replica.ReadPlan, left, room int) (fullAt int)
 			continue
 		}
 		r.inheritPermission(fullAt)
-		if upTo, err := r.beginPart(p, true); err == nil && p.offset < upTo {
+		if upTo, readable, _ := r.beginPart(p, true); readable && p.offset < upTo {
 			q := engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, room, int(p.maxBytes))}
 			p.planned = plan.Add(p.part, q, left, &p.plannedEnd)
 		}

@@ -39,6 +39,7 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 		if r.inheritPermission(i); i >= fullAt {
 			left = 0
 		}
+		byPlan := p.planned || i >= fullAt
 		ahead.before(i)
 		n, err := r.readPart(p, min(left, room), total == 0, mayBlock)
 		if errors.Is(err, engine.ErrWouldBlock) {
@@ -47,6 +48,9 @@ func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
 		failed = r.noteFailure(p, err) || failed
 		if p.more && total > 0 && r.noteShortage(p, left, room) {
 			left = 0
+		}
+		if byPlan && p.more && n == 0 {
+			p.keepsTurn, r.cramped = true, true
 		}
 		r.more = r.more || p.more
 		left -= n
@@ -112,9 +116,9 @@ func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int,
 	planned := p.planned
 	p.first, p.last = len(r.spans), len(r.spans)
 	p.more, p.keepsTurn, p.registered, p.planned = false, false, false, false
-	upTo, err := r.beginPart(p, mayBlock)
+	upTo, readable, err := r.beginPart(p, mayBlock)
 	switch {
-	case err != nil || p.out.ErrorCode != 0 || p.out.PreferredReplica >= 0:
+	case !readable:
 		return 0, err
 	case p.offset >= upTo:
 		// Not an error even if the client has read further: a new leader's high watermark may be behind that of the last
@@ -132,19 +136,17 @@ func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int,
 	return r.readRecords(p, q, upTo)
 }
 
-// beginPart sets p.out without records, and returns the offset up to which the client may read. That is 0 if it may not read here.
-func (r *fetchRequest) beginPart(p *visit, mayBlock bool) (upTo int64, err error) {
+// beginPart sets p.out without records. It reports whether the client may read the partition here, and up to which offset.
+func (r *fetchRequest) beginPart(p *visit, mayBlock bool) (upTo int64, readable bool, err error) {
 	p.out = wire.FetchResult{Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
 	if found, err := r.findPart(p, mayBlock); !found {
-		return 0, err
+		return 0, false, err
 	}
 	if err := r.checkReplica(p, mayBlock); err != nil {
-		return 0, err
+		return 0, false, err
 	}
-	if upTo, err = r.readableEnd(p); p.out.PreferredReplica >= 0 {
-		return 0, err
-	}
-	return upTo, err
+	upTo, err = r.readableEnd(p)
+	return upTo, err == nil && p.out.PreferredReplica < 0, err
 }
 
 // findPart sets p.part, and reports whether the client may read it. If not, it returns an error or sets the error code in

@@ -50,7 +50,7 @@ type fetchRequest struct {
 	expired   bool         // it must not wait any longer: max.wait is over, or another request waits for its end
 	more      bool         // some records did not fit into the response
 	misses    int          // partitions that have got none of their records because the response had no room left
-	cramped   bool         // Conn.Room has kept records out of the response that the client's limits allow
+	cramped   bool         // Conn.Room or the plan has kept records out of the response that the client's limits allow
 	ready     bool         // a worker has read the response, unless starved is set
 	starved   bool         // the last read has found no records, and waits for a download
 	downloads remote.Wait

@@ -49,11 +49,15 @@ type world struct {
 	cutOff bool
 }
 
-func newWorld(t *testing.T, heldPartitionsMax int64) *world {
-	e := must.Get(engine.Open(engine.Options{
+func newWorld(t *testing.T, heldPartitionsMax int64, changes ...func(*engine.Options)) *world {
+	o := engine.Options{
 		Dir: t.TempDir(), CommitBytesMax: 256 << 10, RingBytes: 16 << 20, WALFileBytes: 2 << 20, WALBytes: 32 << 20, DiskReserveBytes: 1,
 		Warn: t.Logf, OnFailed: func(err error) { t.Errorf("directory failed: %v", err) },
-	}))
+	}
+	for _, change := range changes {
+		change(&o)
+	}
+	e := must.Get(engine.Open(o))
 	e.Start()
 	t.Cleanup(func() { must.OK(t, e.Close(context.Background())) })
 	now := func() time.Time { return time.Unix(1e9, 0) }

@@ -123,6 +123,14 @@ func (n *node) compareElected(ctx context.Context) {
 	}
 }
 
+// WaitingLeaders implements Member.
+func (n *node) WaitingLeaders() int {
+	if w := n.comparison.waiting.Load(); w != nil {
+		return w.Count
+	}
+	return 0
+}
+
 // awaitFirstComparison returns when the replicas that were elected at the unfencing have been through a round, so that the first
 // clients do not meet leaders without a role.
 func (n *node) awaitFirstComparison(ctx context.Context) {

@@ -45,6 +45,8 @@ type Member interface {
 	LeadersChanged(changes []raft.TopicChange)
 	// UncleanElections returns how many unclean elections made this broker a leader.
 	UncleanElections() int64
+	// WaitingLeaders returns how many of this broker's replicas are elected, but wait for other nodes before they lead.
+	WaitingLeaders() int
 	// Flush sends the frames that replication has queued. Event loops call it at the end of a turn, and the engine
 	// after each commit of a shard that has its own thread.
 	Flush(s *engine.Shard)

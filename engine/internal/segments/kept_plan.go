@@ -83,6 +83,14 @@ func (k *KeptFiles) Load(reads []Wanted, bytes, ahead int) Loaded {
 	})
 
 	now := choose(reads, order, bytes)
+	stubs := make([]stubRef, len(now))
+	for i := range now {
+		stubs[i] = now[i].stubRef
+	}
+	held, added := k.store.o.Memory.acquire(k, stubs)
+	for _, p := range now[len(held):] { // the memory is used up
+		reads[p.of].taken--
+	}
 	for i := range reads {
 		if w := &reads[i]; w.taken < len(w.stubs) {
 			w.UpTo = w.stubs[w.taken].base
@@ -90,40 +98,41 @@ func (k *KeptFiles) Load(reads []Wanted, bytes, ahead int) Loaded {
 	}
 
 	l := &k.store.fetches
-	held, added := k.store.o.Memory.acquire(k, now)
 	l.load(added)
 	loaded := Loaded{Held: l.await(held), extents: held}
 	l.load(k.store.o.Memory.expect(k, following(reads, order, ahead)))
 	return loaded
 }
 
-// choose gives the reads about so many bytes, and returns those batches. The first log that the earliest stretch leaves out gets one
-// batch, so that none starves. If it is too far ahead to be reached soon, a quarter of the bytes goes to the stretch that begins with it.
-func choose(reads []Wanted, order []placed, bytes int) []stubRef {
-	quarter := bytes / 4
-	now, end := takeStretch(reads, order, max(bytes-quarter, 1), nil)
-	waiting := func() int {
-		first := slices.IndexFunc(reads, func(w Wanted) bool { return w.taken == 0 && len(w.stubs) > 0 })
-		return slices.IndexFunc(order, func(p placed) bool { return int(p.of) == first })
+// choose gives the reads about so many bytes, and returns those batches. The first log gets a batch in any case, so that none starves.
+// If the earliest stretch leaves out a log that is too far ahead to be reached soon, a quarter of the bytes begins with that log.
+func choose(reads []Wanted, order []placed, bytes int) []placed {
+	nextOf := func(match func(*Wanted) bool) int { // in order, of the first log that matches and has a stub left
+		for i := range reads {
+			if w := &reads[i]; w.taken < len(w.stubs) && match(w) {
+				return slices.IndexFunc(order, func(p placed) bool { return int(p.of) == i && int(p.nth) == w.taken })
+			}
+		}
+		return len(order)
 	}
-	if i := waiting(); i >= 0 && order[i].at.File > order[end-1].at.File+nearFiles {
-		end = i
+	now, _ := takeStretch(reads, order[nextOf(func(*Wanted) bool { return true }):], 1, nil)
+	now, end := takeStretch(reads, order, max(bytes-bytes/4, 1), now)
+	if far := nextOf(func(w *Wanted) bool { return w.stubs[0].at.File > order[end-1].at.File+nearFiles }); far < len(order) {
+		end = far
 	}
-	now, _ = takeStretch(reads, order[end:], quarter, now)
-	if i := waiting(); i >= 0 {
-		now, _ = takeStretch(reads, order[i:], 1, now)
-	}
+	now, _ = takeStretch(reads, order[end:], bytes/4, now)
 	return now
 }
 
 // takeStretch gives the reads their next batches in the order of the files, until those and the gaps between them have some bytes. It
 // appends the batches to dst, and returns the index behind the last one.
-func takeStretch(reads []Wanted, order []placed, bytes int, dst []stubRef) (_ []stubRef, end int) {
+func takeStretch(reads []Wanted, order []placed, bytes int, dst []placed) (_ []placed, end int) {
+	var last stubRef
 	for ; end < len(order) && bytes > 0; end++ {
 		p := &order[end]
 		if w := &reads[p.of]; int(p.nth) == w.taken && w.bytes+int(p.size) <= w.MaxBytes {
 			w.taken, w.bytes = w.taken+1, w.bytes+int(p.size)
-			dst, bytes = append(dst, p.stubRef), bytes-p.cost(dst)
+			dst, bytes, last = append(dst, *p), bytes-p.costAfter(last), p.stubRef
 		}
 	}
 	return dst, end
@@ -131,20 +140,19 @@ func takeStretch(reads []Wanted, order []placed, bytes int, dst []stubRef) (_ []
 
 // following returns the first batches that no read has taken, up to some bytes.
 func following(reads []Wanted, order []placed, bytes int) (next []stubRef) {
+	var last stubRef
 	for i := 0; i < len(order) && bytes > 0; i++ {
 		if p := &order[i]; int(p.nth) >= reads[p.of].taken {
-			next, bytes = append(next, p.stubRef), bytes-p.cost(next)
+			next, bytes, last = append(next, p.stubRef), bytes-p.costAfter(last), p.stubRef
 		}
 	}
 	return next
 }
 
-// cost is the bytes that the batch adds to a read of some earlier ones.
-func (s stubRef) cost(earlier []stubRef) int {
-	if len(earlier) > 0 {
-		if gap, near := s.gapAfter(earlier[len(earlier)-1]); near {
-			return int(gap + s.size)
-		}
+// costAfter is the bytes that the batch adds to a read that has ended with another one.
+func (s stubRef) costAfter(last stubRef) int {
+	if gap, near := s.gapAfter(last); near {
+		return int(gap + s.size)
 	}
 	return int(s.size)
 }

@@ -97,8 +97,8 @@ func upTo(n, step int) (lists []int) {
 func TestAPlanReadsEachByteOnceInFewRequests(t *testing.T) {
 	const lists, batches, size = 20, 600, 16 << 10
 	for name, c := range map[string]struct{ step, requests, percent int }{
-		"all logs":         {1, 25, 103},
-		"every second log": {2, 25, 103}, // the gaps are read
+		"all logs":         {1, 30, 103},
+		"every second log": {2, 30, 103}, // the gaps are read
 		"every fifth log":  {5, 120, 26}, // they are not
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -124,12 +124,12 @@ func TestTheNextStretchIsReadAhead(t *testing.T) {
 }
 
 func TestAnOldBacklogDoesNotStallALogWithNewerRecords(t *testing.T) {
-	r, _ := countingRig(t, 4, nil)
+	r, _ := countingRig(t, 4, newMemory(4*slabBytesMax, 0, nil))
 	for range 5 {
 		r.keep(80, 16<<10)
 	}
-	for from, want := range map[int64]int64{40: 1, 80: 8} { // in the third file, and in the fifth
-		c := r.consumer(0, 1, 2, 3)
+	for from, want := range map[int64]int64{40: 1, 80: 9} { // in the third file, and in the fifth
+		c := r.consumer(3, 0, 1, 2)
 		c.offsets[3] = from
 		if c.fetch(512 << 10); c.offsets[3] != from+want || c.offsets[0] == 0 {
 			t.Errorf("from %d the offsets have come to %v", from, c.offsets)
@@ -138,7 +138,7 @@ func TestAnOldBacklogDoesNotStallALogWithNewerRecords(t *testing.T) {
 }
 
 func TestLogsThatHaveDriftedApartMeetAgain(t *testing.T) {
-	r, _ := countingRig(t, 4, nil)
+	r, _ := countingRig(t, 4, newMemory(4*slabBytesMax, 0, nil))
 	r.keep(600, 16<<10)
 	c := r.consumer(0, 1, 2, 3)
 	c.offsets[2], c.offsets[3] = 10, 20
@@ -220,6 +220,19 @@ func TestSlowConsumersLeaveMemoryToOthers(t *testing.T) {
 		if spans != nil {
 			r.wantBatches(spans, 0, int64(i%100), 1)
 		}
+	}
+}
+
+func TestAFetchWithoutSlabsTakesLittleOfTheHeap(t *testing.T) {
+	r, reads := countingRig(t, 4, newMemory(0, 0, nil))
+	r.keep(200, 16<<10)
+	c := r.consumer(0, 1, 2, 3)
+	first := c.fetch(2 << 20)
+	if first == 0 || sum(*reads) > heapMax+2*disk.Alignment {
+		t.Errorf("%d batches have taken %d bytes", first, sum(*reads))
+	}
+	if rest := c.readAll(2 << 20); first+rest != 200 {
+		t.Errorf("the consumer has got %d batches", first+rest)
 	}
 }
 

@@ -41,6 +41,9 @@ func (r *Reader) readStubs(dst []Span, pos int64, q *Request, inMemory bool) (_ 
 	lends := memory.mayLend()
 	for i := range pieces {
 		p := &pieces[i]
+		if p.item.IsStub() && len(held) == 0 { // the memory is used up
+			break
+		}
 		if p.item.IsStub() {
 			dst, err = r.keptSpan(dst, &p.item, held[0], lends)
 			held = held[1:]

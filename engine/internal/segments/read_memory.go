@@ -18,7 +18,7 @@ import (
 // of the file that is still being written is right too.
 
 const (
-	// A slab has 1/slabsMin of the memory, within these bounds.
+	// A slab has 1/slabsMin of the least memory, within these bounds.
 	slabsMin                   = 16
 	slabBytesMin, slabBytesMax = 16 << 10, 4 << 20
 	// extentMax bounds an extent of several batches.
@@ -26,6 +26,8 @@ const (
 	// gapMax is the longest gap between two wanted batches that is read with them. A cloud volume takes as long for that many bytes as
 	// for another request.
 	gapMax = 40 << 10
+	// heapMax bounds what a read takes from the heap.
+	heapMax = 128 << 10
 
 	// A fetch reads 1/roomShare of the free memory, within roomMin and roomMax, and as much again ahead.
 	roomShare        = 4
@@ -90,7 +92,7 @@ func (s stubRef) gapAfter(earlier stubRef) (gap int64, near bool) {
 // spare it neither grows nor shrinks.
 func NewReadMemory(bytes, more int64, spare func() int64) *ReadMemory {
 	most := max(bytes+more, bytes, more) // the sum may overflow
-	slabBytes := min(max(disk.AlignDown(most/slabsMin), slabBytesMin), slabBytesMax)
+	slabBytes := min(max(disk.AlignDown(bytes/slabsMin), slabBytesMin), slabBytesMax)
 	return &ReadMemory{least: bytes, most: most, slabBytes: slabBytes, spare: spare, files: make(map[keptKey][]*extent)}
 }
 
@@ -111,21 +113,30 @@ func (m *ReadMemory) mayLend() bool {
 	return m.pinned.Load() <= m.limit()/4*3
 }
 
-// acquire returns an extent with a reference for each of some batches, which are in the order of the files. The caller must have the new
-// extents loaded, each of which has a further reference for that.
+// acquire returns an extent with a reference for each of some batches, which are in the order of the files. While all slabs are in use it
+// takes the heap, but for no more than the first batch or heapMax bytes, and leaves out the rest. The caller must have the new extents
+// loaded, each of which has a further reference for that.
 func (m *ReadMemory) acquire(k *KeptFiles, stubs []stubRef) (held, added []*extent) {
-	held = make([]*extent, len(stubs))
+	held, heap := make([]*extent, 0, len(stubs)), int64(heapMax)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i, s := range stubs {
 		x := m.find(k, s)
 		if x == nil {
-			x = m.add(k, stubs[i:], true)
+			if i == 0 {
+				heap = max(heap, s.size)
+			}
+			if x = m.add(k, stubs[i:], heap); x == nil {
+				break
+			}
+			if x.slab.mem == nil {
+				heap -= int64(len(x.blocks))
+			}
 			added = append(added, x)
 		}
 		m.askedFor(x)
 		x.slab.retain()
-		held[i], x.slab.used = x, true
+		held, x.slab.used = append(held, x), true
 	}
 	return held, added
 }
@@ -138,7 +149,7 @@ func (m *ReadMemory) expect(k *KeptFiles, stubs []stubRef) (added []*extent) {
 		if m.find(k, s) != nil {
 			continue
 		}
-		x := m.add(k, stubs[i:], false)
+		x := m.add(k, stubs[i:], 0)
 		if x == nil {
 			break
 		}
@@ -171,15 +182,15 @@ func (m *ReadMemory) find(k *KeptFiles, s stubRef) *extent {
 	return nil
 }
 
-// add makes an extent with one reference for the first batch and its missing neighbours. Without a slab it takes the heap if it must,
-// and otherwise returns nil. mu must be held.
-func (m *ReadMemory) add(k *KeptFiles, stubs []stubRef, must bool) *extent {
+// add makes an extent with one reference for the first batch and its missing neighbours. Without a slab it takes about so many
+// bytes of the heap, and returns nil if those are too few. mu must be held.
+func (m *ReadMemory) add(k *KeptFiles, stubs []stubRef, heap int64) *extent {
 	first := stubs[0]
 	x := &extent{file: keptKey{k, first.at.File}, from: first.at.Pos, to: first.at.Pos + first.size, loaded: make(chan struct{})}
 	start, most := disk.AlignDown(x.from), int64(extentMax)
 	if x.slab = m.slabFor(int(disk.AlignUp(x.to) - start)); x.slab != nil {
 		most = min(most, m.slabBytes-int64(x.slab.taken))
-	} else if !must {
+	} else if most = min(most, heap); first.size > heap {
 		return nil
 	}
 	count := 1

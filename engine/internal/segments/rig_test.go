@@ -33,7 +33,7 @@ type rig struct {
 func newRig(t *testing.T, lists int, change func(*Options)) *rig {
 	dir, fsys := t.TempDir(), disk.OS()
 	o := Options{
-		FS: fsys, Dir: dir, OpenFilesMax: 64, SyncWorkers: 1, Eraser: disk.NewEraser(),
+		FS: fsys, Dir: dir, OpenFilesMax: 64, SyncWorkers: 1, Eraser: disk.NewEraser(), Memory: newMemory(4*slabBytesMax, 0, nil),
 		OpenDirect:   func(path string, flag int) (disk.File, error) { return fsys.OpenFile(path, flag, disk.FilePerm) },
 		NewReadQueue: func(depth int) (*disk.ReadQueue, error) { return disk.NewReadQueue(disk.ModeAuto, depth) },
 		SyncDir:      fsys.SyncDir,

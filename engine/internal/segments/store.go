@@ -21,7 +21,7 @@ type Options struct {
 	OpenFilesMax    int
 	SyncWorkers     int // files that a Flush flushes at a time
 	Eraser          *disk.Eraser
-	Memory          *ReadMemory // nil: nothing that was read from kept files stays in memory
+	Memory          *ReadMemory // into which kept files are read
 	Gate            *gate.Gate  // of the directory's device; may be nil
 	Heals           bool        // see lost_files.go
 
@@ -51,9 +51,6 @@ type Store struct {
 
 // NewStore returns a Store without Lists.
 func NewStore(o Options) *Store {
-	if o.Memory == nil {
-		o.Memory = NewReadMemory(0, 0, nil)
-	}
 	s := &Store{o: o, files: newFileCache(o.FS, o.OpenDirect, o.OpenFilesMax), indexes: newIndexCache(), watched: &watchedPages{blocks: map[blockKey]*watchedBlock{}}}
 	s.segmentPages = newPageQueue(s.loadSegmentPage, o.Now)
 	s.fetches.store, s.fetches.lane = s, o.Gate.Lane(gate.Fetch)
