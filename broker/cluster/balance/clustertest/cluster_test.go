@@ -116,8 +116,8 @@ func TestDeadNodeIsRepairedOnceThePauseAndItsMaintenanceHaveEnded(t *testing.T) 
 
 	_, err = o.Pause(ctx, 0)
 	must.OK(t, err)
-	eventually.True(t, "three replicas in sync", func() bool {
-		return slices.Equal(r.partition("t").Replicas, []int32{1, 2, 3}) && len(r.partition("t").ISR) == 3
+	eventually.True(t, "three replicas in sync, the new one in the place of the dead one", func() bool {
+		return slices.Equal(r.partition("t").Replicas, []int32{3, 1, 2}) && len(r.partition("t").ISR) == 3
 	})
 	testcluster.ConsumeN(t, r.Client(3, kgo.ConsumeTopics("t")), 100)
 }
