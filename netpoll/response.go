@@ -107,7 +107,7 @@ func (r *Response) AppendMem(data []byte, owner Releaser) {
 }
 
 // AppendBudgeted is AppendMem for memory that counts against a limit of its owner. It is not copied for a slow peer, and does not count
-// as the connection's. Without TLS only the kernel reads it.
+// as the connection's.
 func (r *Response) AppendBudgeted(data []byte, owner Releaser) {
 	r.cutOwn()
 	r.parts = append(r.parts, part{mem: data, owner: owner, kind: partBudgeted})
