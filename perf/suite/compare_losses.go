@@ -20,7 +20,7 @@ var lossCauses = []lossCause{
 		func(row *rowRecord) bool { return row.timesSmallApplication() && row.isBehind() },
 	},
 	{
-		"Kafka sends one range of a file, while Millrace verifies old batches, and [gathers them from a cache or files that partitions share](docs/internals/kept-files.md#effects)",
+		"Kafka sends one range of a file, while Millrace verifies old batches, and [gathers them from a cache or files that partitions share](docs/internals/kept-files.md#reading)",
 		func(row *rowRecord) bool {
 			return row.Section == sectionConsumers || row.ID == "V-backlogx3" || strings.Contains(row.ID, "-old") && isSharing(row.Section)
 		},
