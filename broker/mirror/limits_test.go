@@ -172,7 +172,7 @@ func TestMirrorCopiesABacklogIntoKeptWALFiles(t *testing.T) {
 	}
 	copied := func() bool {
 		p, q := r.here.Partitions.Get("t", 0), r.here.Partitions.Get("t", 1)
-		return p.HighWatermark()+q.HighWatermark() == 2*r.source.Partitions.Get("t", 0).HighWatermark()
+		return p != nil && q != nil && p.HighWatermark()+q.HighWatermark() == 2*r.source.Partitions.Get("t", 0).HighWatermark()
 	}
 	write()
 	r.start(mirrorapi.Start{})

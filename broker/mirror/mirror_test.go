@@ -44,7 +44,10 @@ func TestMirrorCopiesOffsetsTransactionsAndSettings(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 	r.awaitEqual("t", 0)
-	eventually.True(t, "the start of the empty topic", func() bool { return r.here.Partitions.Get("empty", 0).Log().LogStartOffset() == 7 })
+	eventually.True(t, "the start of the empty topic", func() bool {
+		p := r.here.Partitions.Get("empty", 0)
+		return p != nil && p.Log().LogStartOffset() == 7
+	})
 	got := testcluster.ConsumeN(t, testcluster.Client(t, r.here, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted())), 9)
 	if got[0].Offset != 3 || got[7].Offset != 12 || string(got[7].Value) != "committed" {
 		t.Errorf("read %d first, and %q at %d", got[0].Offset, got[7].Value, got[7].Offset)
