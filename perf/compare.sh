@@ -5,28 +5,27 @@ usage() {
   cat <<'TEXT'
 perf/compare.sh [KAFKA_HOME] [--rows LIST] [--out DIR] [--dir DIR] [more]
 
-Runs the same loads against Millrace (D2: it flushes before it acknowledges) and against Apache Kafka with its defaults
-(K1: it flushes nothing). Each system is warmed up until it has stopped improving, and then measured in short alternating
-slices. Further rows measure shared disks, mirrors, tiered storage, failover, starts and large groups. KAFKA_HOME has Kafka's jars
-in libs/, as its download has; only rows with Kafka need it, and Java. A run takes up to 100 minutes. The script writes
-perf/out/<time>/kafka.json after each row.
+Runs the same loads against Millrace and Apache Kafka, under equal promises: both flush before they acknowledge (D2 and K2), and both
+acknowledge from memory (cached and K1). D2 and K1 are the defaults of the two. Each system is warmed up until it has stopped improving,
+and then measured in short alternating slices. Further rows measure mirrors, several disks, tiered storage, failover and starts.
+KAFKA_HOME has Kafka's jars in libs/, as its download has; only rows with Kafka need it, and Java. A run takes less than two hours.
+The script writes perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
   --publish        make the run of record: if no row fails, do what `go run ./perf/suite page` does with its result file
-  --all            also measure the rows that a run of record takes over from the last one (200 minutes)
   --rows LIST      only these, separated by commas; B16* means all that begin so (perf/README.md lists them)
-  --repeat FILE    measure the failed and the disturbed rows of that result file again, and write it with them
+  --resume FILE    measure the missing, failed and disturbed rows of that result file, and write it with them
   --cluster        only the loads of three nodes
   --systems LIST   only loads, on these: D2, cached (Millrace with write caching), K1, K2 (Kafka with flush.messages=1),
                    K0, D2+log, D2+header, other, null+wait
   --other FILE     another Millrace binary, such as the last release, which runs as the system "other"
   --binary FILE    the Millrace binary (default: a new build)
   --settings LIST  further settings of that binary: name=value, separated by commas
-  --budget D       time for the whole run (100m); what the rows do not need goes to longer warm-ups
+  --budget D       time for the whole run (110m); what the rows do not need goes to longer warm-ups
   --warmup-cap D   longest warm-up of one system for one row (150s; 20m for Kafka with three replicas at full speed)
   --rounds N       rounds of every row (8 in most)
   --duration D     measured time of one slice (1.5s in most rows)
-  --long D         measured time of the row Steady (3m)
+  --long D         measured time of the row Steady (1m)
   --backlog N      bytes that the consumers of backlogs read (1500000000); below 800000000 it also shortens C-first-* and Compaction
   --partitions N   partitions of the rows Start (10000) and Failover-large (100000)
   --disk-rate MB   write limit of each disk in the row Disks (50)
@@ -46,8 +45,7 @@ perf/out/<time>/kafka.json after each row.
   --port N         the brokers listen on consecutive ports from N on (default: on free ones)
 
 `go run ./perf/suite page FILE` puts a result file into the repository, and generates the figures of BENCHMARKS.md and
-README.md and the picture perf/plots/kafka.svg from it. It refuses a file that lacks a published row. With --merge before FILE it
-adds the rows of FILE to the published ones instead, each with its own command, commit and date.
+README.md and the picture perf/plots/kafka.svg from it. It refuses a file in which a row of record is missing or has failed.
 TEXT
 }
 first=()

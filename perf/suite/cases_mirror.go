@@ -24,7 +24,6 @@ func mirrorRows() []*workload {
 		}}
 	}
 	maker := row("maker", 2*time.Minute, "A mirror moves compressed batches as they are. MirrorMaker 2 decompresses them, handles each record and compresses it again.", (*mirroring).besideMaker)
-	maker.optional = true
 	return []*workload{
 		row("forward", time.Minute, "A forwarded write waits for two round trips to Kafka and for a flush here.", (*mirroring).forward),
 		row("catch-up", time.Minute, "A copy counts from the start command until the last record is flushed.", (*mirroring).catchUp),

@@ -40,15 +40,6 @@ func runComparison(ctx context.Context, args []string) error {
 	if c.doc.Kafka, c.doc.Other, err = p.versions(ctx); err != nil {
 		return err
 	}
-	if p.publish && p.earlier == nil { // a refusal must not come after hours
-		planned := &comparisonFile{Kafka: c.doc.Kafka}
-		for _, w := range p.chosen {
-			planned.Rows = append(planned.Rows, &rowRecord{ID: w.id})
-		}
-		if _, err := planned.withSeldomRows(".").replaces("."); err != nil {
-			return err
-		}
-	}
 	p.printBudget(os.Stdout)
 	if p.dry {
 		return nil
@@ -57,6 +48,9 @@ func runComparison(ctx context.Context, args []string) error {
 		return err
 	}
 	c.doc.Machine = lookAtMachine(p.dir)
+	if err := c.doc.continues(p.earlier); err != nil {
+		return err
+	}
 	for _, w := range c.doc.Machine.Warnings {
 		fmt.Println("WARNING:", w)
 	}
@@ -77,11 +71,7 @@ func runComparison(ctx context.Context, args []string) error {
 	if !p.publish {
 		return c.doc.failure()
 	}
-	all := c.doc.over(p.earlier)
-	if err := all.failure(); err != nil {
-		return fmt.Errorf("nothing was published: %w", err)
-	}
-	return all.publish(".")
+	return c.doc.over(p.earlier).publish(".")
 }
 
 // spare returns the part of the budget that the rows from the i-th on do not need. It holds some back for rows that take
@@ -93,10 +83,10 @@ func (c *comparison) spare(i int) time.Duration {
 	return c.plan.budget - c.plan.budget/reserveShare - time.Since(c.doc.Started) - c.plan.needs(i, len(c.plan.chosen))
 }
 
-// runRow runs the i-th row, unless the budget has no room for it.
+// runRow runs the i-th row.
 func (c *comparison) runRow(ctx context.Context, i int) *rowRecord {
 	row, began := c.plan.chosen[i], time.Now()
-	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit, Offered: row.fixedRate(), AllCount: c.plan.speedOnly}
+	record := &rowRecord{ID: row.id, Title: row.title, Section: row.section, Note: row.note, Unit: row.unit, Offered: row.fixedRate(), Reads: row.reads, AllCount: c.plan.speedOnly}
 	c.row, c.record = row, record
 	if c.use(row.setup); row.setup.onVolume() {
 		record.Volume = c.plan.volume.of(row.setup).String()
@@ -105,9 +95,7 @@ func (c *comparison) runRow(ctx context.Context, i int) *rowRecord {
 	elapsed, needs := began.Sub(c.doc.Started), c.plan.needs(i, i+1)
 	fmt.Printf("\n%s, row %d of %d: %.0f of %.0f s are used, the row needs %.0f s, %.0f s are spare\n",
 		row.id, i+1, len(c.plan.chosen), elapsed.Seconds(), c.plan.budget.Seconds(), needs.Seconds(), c.spare(i).Seconds())
-	if elapsed+needs > c.plan.budget {
-		record.Error = "the time budget was used up"
-	} else if err := c.measureRow(ctx, c.spare(i)); errors.Is(err, errSkipped) && len(c.plan.rows) == 0 {
+	if err := c.measureRow(ctx, c.spare(i)); errors.Is(err, errSkipped) && len(c.plan.rows) == 0 {
 		fmt.Println(" ", err)
 		record.Note = "This machine cannot run the row " + row.id + "."
 	} else if err != nil {

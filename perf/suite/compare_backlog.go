@@ -26,13 +26,13 @@ func backlogRows() []*workload {
 	row := func(id, title string, run runner, fill ...string) *workload {
 		r := batchRow(16, 100, 4)
 		r.id, r.title, r.section, r.run, r.backlog = id, title, sectionConsumers, run, append(r.args, fill...)
-		r.diskBound, r.counted, r.unflushed = false, false, true
+		r.diskBound, r.counted, r.reads = false, false, true
 		return r
 	}
 	recent := func(id, title string, records int, run runner) *workload {
 		r := requestRow("lz4", records)
 		r.id, r.title, r.section, r.unit, r.run = id, title, sectionConsumers, unitMB, run
-		r.diskBound, r.counted, r.unflushed, r.fresh, r.rounds, r.overhead = false, false, true, true, calmMin, 8*time.Second
+		r.diskBound, r.counted, r.reads, r.fresh, r.rounds, r.overhead = false, false, true, true, calmMin, 8*time.Second
 		return r
 	}
 	waking := func(id, title string) *workload {

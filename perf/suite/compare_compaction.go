@@ -29,7 +29,7 @@ const figureSeconds = "seconds"
 func compactionRow() *workload {
 	return &workload{
 		id: "Compaction", title: "Compaction of lz4 events, about 11 for each key", section: sectionCompaction, unit: unitRecords,
-		run: loadCompaction, size: eventBytes, partitions: 1, rounds: 3, overhead: 30 * time.Second, unflushed: true, fresh: true,
+		run: loadCompaction, size: eventBytes, partitions: 1, rounds: 3, overhead: 30 * time.Second, reads: true, fresh: true,
 	}
 }
 

@@ -78,8 +78,9 @@ func (c *comparison) provide(ctx context.Context) (err error) {
 }
 
 // topicVariants are the systems that differ from another one only in a setting of the topic. They share its process, so that one JVM
-// has to warm up instead of two.
+// has to warm up instead of two, and one Millrace has the CPU of the disk's interrupts.
 var topicVariants = map[string]struct{ of, name, value string }{
+	sysCached:   {sysD2, "write.caching", "true"},
 	sysKafka2:   {sysKafka1, "flush.messages", "1"},
 	sysD2Header: {sysD2, "millrace.compressed.validation", "header"},
 }
@@ -164,21 +165,8 @@ func (c *comparison) addTopic(ctx context.Context, p *contender) error {
 	if p.row.partitions == 0 || isNull(p.System) {
 		return nil
 	}
-	obs, err := p.srv.observer()
-	if err != nil {
-		return err
-	}
-	defer obs.close()
-	settings := map[string]*string{}
-	for name, value := range p.row.settings {
-		if p.srv.millrace() || !strings.HasPrefix(name, "millrace.") {
-			settings[name] = &value
-		}
-	}
-	if v, ok := topicVariants[single(p.System)]; ok {
-		settings[v.name] = &v.value
-	}
-	if _, err = obs.makeTopicWith(ctx, topicShape{p.topic(), p.row.partitions}, settings); err == nil && p.row.backlog != nil {
+	err := p.createTopic(ctx, topicShape{p.topic(), p.row.partitions}, p.row.settings)
+	if err == nil && p.row.backlog != nil {
 		err = c.fillTo(ctx, p, c.backlogOf(p.row)/int64(p.row.size), append(slices.Clone(p.row.backlog), "-d", seconds(c.opts.fill)))
 	}
 	if err != nil || !p.row.cold {
@@ -187,7 +175,27 @@ func (c *comparison) addTopic(ctx context.Context, p *contender) error {
 	return c.makeCold(ctx, p.srv)
 }
 
-// backlogOf returns the bytes of a row's backlog. The topics of two systems must fit on a volume.
+// createTopic creates a topic with some settings, and with the one that makes the system a variant.
+func (p *contender) createTopic(ctx context.Context, t topicShape, wanted map[string]string) error {
+	obs, err := p.srv.observer()
+	if err != nil {
+		return err
+	}
+	defer obs.close()
+	settings := map[string]*string{}
+	for name, value := range wanted {
+		if p.srv.millrace() || !strings.HasPrefix(name, "millrace.") {
+			settings[name] = &value
+		}
+	}
+	if v, ok := topicVariants[single(p.System)]; ok {
+		settings[v.name] = &v.value
+	}
+	_, err = obs.makeTopicWith(ctx, t, settings)
+	return err
+}
+
+// backlogOf returns the bytes of a row's backlog. The topics of four systems must fit on a volume.
 func (c *comparison) backlogOf(row *workload) int64 {
 	if row.setup.onVolume() {
 		return min(c.opts.backlog, int64(c.plan.volume.of(row.setup).gb*1e9/8))

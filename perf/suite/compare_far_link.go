@@ -16,7 +16,7 @@ const farLinkDelay = 35 * time.Millisecond
 func farLinkRows(waiting *workload) (rows []*workload) {
 	for _, load := range []*workload{waiting, requestRow("lz4", fullBatch)} {
 		r := *load
-		r.id, r.section, r.setup, r.kafka, r.diskBound, r.optional = "L-"+r.id+"x3", sectionFarLink, farLink, kafkaNever, false, true
+		r.id, r.section, r.setup, r.kafka, r.diskBound = "L-"+r.id+"x3", sectionFarLink, farLink, kafkaNever, false
 		rows = append(rows, &r)
 	}
 	return rows

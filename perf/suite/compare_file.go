@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 )
 
@@ -39,10 +38,10 @@ type rowRecord struct {
 	Systems []*systemRecord `json:"systems,omitempty"`
 	Cases   []*caseRecord   `json:"cases,omitempty"`
 
-	AllCount   bool       `json:"all_count,omitempty"`   // disturbed rounds count too: the gate has too few to drop any
-	DiskRates  []float64  `json:"disk_mb,omitempty"`     // MB/s that the disk itself wrote with flushes, before and after the rounds
-	RepeatedAt string     `json:"repeated_at,omitempty"` // commit of the --repeat that has measured the row
-	Run        *runRecord `json:"run,omitempty"`         // nil unless the row was merged from another run
+	AllCount  bool      `json:"all_count,omitempty"`  // disturbed rounds count too: the gate has too few to drop any
+	DiskRates []float64 `json:"disk_mb,omitempty"`    // MB/s that the disk itself wrote with flushes, before and after the rounds
+	Reads     bool      `json:"reads,omitempty"`      // see workload.reads
+	ResumedAt string    `json:"resumed_at,omitempty"` // commit of the --resume that has measured the row
 }
 
 // systemRecord has the results of one system in one row.
@@ -65,33 +64,49 @@ func (s *systemRecord) medians() *result {
 	return join(s.Rounds)
 }
 
-// over returns an earlier result in which the rows of d replace their first measurements. Without an earlier result it returns d.
+// over returns an earlier result with the rows of d, which replace their first measurements. Without an earlier result it returns d.
 func (d *comparisonFile) over(earlier *comparisonFile) *comparisonFile {
 	if earlier == nil {
 		return d
 	}
 	all := *earlier
-	all.Rows = slices.Clone(earlier.Rows)
-	for i, first := range all.Rows {
-		if row := d.row(first.ID); row != nil {
+	all.Rows, all.Seconds = nil, earlier.Seconds+d.Seconds
+	for _, w := range comparedRows() {
+		if row := d.row(w.id); row != nil {
 			again := *row
-			again.RepeatedAt = d.Commit
-			all.Rows[i] = &again
+			again.ResumedAt = d.Commit
+			all.Rows = append(all.Rows, &again)
+		} else if row := earlier.row(w.id); row != nil {
+			all.Rows = append(all.Rows, row)
 		}
 	}
 	return &all
 }
 
+// continues returns an error unless d has the Kafka and the processor of an earlier result, which may be nil.
+func (d *comparisonFile) continues(earlier *comparisonFile) error {
+	name := func(d *comparisonFile) string { return "Kafka " + d.Kafka + " on " + d.Machine.fact("processor") }
+	if earlier != nil && name(earlier) != name(d) {
+		return fmt.Errorf("the run has begun with %s, and cannot be resumed with %s", name(earlier), name(d))
+	}
+	return nil
+}
+
 // failure returns an error for each row that did not run to its end or has an invalid round.
 func (d *comparisonFile) failure() (err error) {
 	for _, row := range d.Rows {
-		if row.Error != "" {
-			err = errors.Join(err, fmt.Errorf("%s: %s", row.ID, row.Error))
-		}
-		for _, s := range row.Systems {
-			if r := s.medians(); r.void() {
-				err = errors.Join(err, fmt.Errorf("%s on %s: %v", row.ID, s.System, r.Marks))
-			}
+		err = errors.Join(err, row.failure())
+	}
+	return err
+}
+
+func (row *rowRecord) failure() (err error) {
+	if row.Error != "" {
+		err = fmt.Errorf("%s: %s", row.ID, row.Error)
+	}
+	for _, s := range row.Systems {
+		if r := s.medians(); r.void() {
+			err = errors.Join(err, fmt.Errorf("%s on %s: %v", row.ID, s.System, r.Marks))
 		}
 	}
 	return err

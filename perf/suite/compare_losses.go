@@ -10,26 +10,31 @@ import (
 // lossCause is a reason for which Kafka is better in some loads.
 type lossCause struct {
 	text     string
-	explains func(*rowRecord) bool
+	explains func(match) bool
 }
 
-// lossCauses has the causes in the order of the README. A loss belongs to the first that explains it.
+// lossCauses has the causes in the order of the page. A loss belongs to the first that explains it.
 var lossCauses = []lossCause{
 	{
 		"A small application waits for its flush, and [behind its neighbour's bytes](docs/tuning.md#bulk-beside-small-producers), while Kafka responds from memory",
-		func(row *rowRecord) bool { return row.timesSmallApplication() && row.isBehind() },
+		func(m match) bool { return m.promise == onlyWeFlush && m.timesSmallApplication() && m.isBehind() },
 	},
 	{
-		"Kafka sends one range of a file, while Millrace verifies old batches, and [gathers them from a cache or files that partitions share](docs/internals/kept-files.md#reading)",
-		func(row *rowRecord) bool {
-			return row.Section == sectionConsumers || row.ID == "V-backlogx3" || strings.Contains(row.ID, "-old") && isSharing(row.Section)
+		"The neighbour gets a higher rate from Millrace, and so keeps both cores busy. The small application and its client then wait for CPU time",
+		func(m match) bool {
+			return m.Section == sectionNeighbours && m.isBehind() && m.ratio(m.ours, m.theirs, "rate").median > 1
 		},
 	},
 	{
-		"[The disk limits Millrace](BENCHMARKS.md#the-share-of-the-disks-rate), while Kafka fills the page cache",
-		func(row *rowRecord) bool { return len(row.DiskRates) > 0 },
+		"Kafka sends one range of a file with `sendfile`. Millrace verifies old batches, [gathers them from a cache or from files that partitions share]" +
+			"(docs/internals/kept-files.md#reading), and copies them to the socket",
+		func(m match) bool { return m.Reads && m.Section != sectionCompaction },
 	},
-	{"The cause is not known", func(*rowRecord) bool { return true }},
+	{
+		"Millrace takes records only [as fast as it writes them to the disk](#the-share-of-the-disks-rate), also with write caching, while Kafka fills the page cache",
+		func(m match) bool { return m.promise != bothFlush && len(m.DiskRates) > 0 && m.isBehind() },
+	},
+	{"The cause is not known", func(match) bool { return true }},
 }
 
 // timesSmallApplication reports whether the median of a small application decides the row, whose title then names only its neighbour.
@@ -38,22 +43,32 @@ func (row *rowRecord) timesSmallApplication() bool {
 	return figure == figureSmall+"p50"
 }
 
-// isBehind reports whether Millrace is behind Kafka in the deciding figure.
-func (row *rowRecord) isBehind() bool {
-	o, _ := row.outcome(row.system(sysD2), row.system(sysKafka1))
+// isBehind reports whether Millrace is behind in the deciding figure.
+func (m match) isBehind() bool {
+	o, _ := m.outcome()
 	return o == behind
 }
 
-// whereKafkaIsBetter returns all of Millrace's losses by their causes, or "". The worst comes first, and those of CPU time alone come last.
+// whereKafkaIsBetter returns the section of the page that names every loss.
 func (d *comparisonFile) whereKafkaIsBetter() string {
-	all, lists := d.byOutcome(), make([]string, len(lossCauses))
-	for _, row := range slices.Concat(all[behind], all[undecided], all[ahead]) {
-		if row.isBehind() || row.cpuOfKafka() > 1 {
-			i := slices.IndexFunc(lossCauses, func(c lossCause) bool { return c.explains(row) })
-			lists[i] += "  - " + row.loss() + row.laterMark() + ".\n"
+	equal, defaults := d.scores()
+	return fmt.Sprintf("## Where Kafka is better\n\n**Under an equal promise**, %s\n\n%s**Where only Millrace flushes**, which is the price of the safer default, %s\n\n%s",
+		equal, equal.losses(), defaults, defaults.losses())
+}
+
+// losses returns a list of the losses by their causes, or "". The worst comes first, and those of CPU time alone come last.
+func (s score) losses() (text string) {
+	lists := make([]string, len(lossCauses))
+	for _, m := range s.all() {
+		if m.isBehind() || m.cpuShare() > 1 {
+			name := m.ID
+			if m.promise == bothFlush || m.promise == bothCache {
+				name += ", " + lowerFirst(m.label())
+			}
+			i := slices.IndexFunc(lossCauses, func(c lossCause) bool { return c.explains(m) })
+			lists[i] += fmt.Sprintf("  - %s (%s): %s.\n", m.load(), name, m.loss())
 		}
 	}
-	text := ""
 	for i, list := range lists {
 		if list != "" {
 			text += "- " + lossCauses[i].text + ":\n" + list
@@ -62,30 +77,37 @@ func (d *comparisonFile) whereKafkaIsBetter() string {
 	if text == "" {
 		return ""
 	}
-	return "**Kafka is better** in these loads:\n\n" + text + "\n"
+	return text + "\n"
 }
 
-// loss describes a row in which Millrace is behind Kafka, or else needs more CPU time.
-func (row *rowRecord) loss() string {
-	ours, load := row.system(sysD2), row.Title
+// load describes the load of a row outside of its section.
+func (row *rowRecord) load() string {
+	load := row.Title
 	if row.timesSmallApplication() {
-		load = strings.Replace("Beside "+lowerFirst(load), "Beside an idle broker", "Alone", 1) + map[string]string{sectionOnVolume: " on a cloud volume", sectionOnFar: " on a volume with a long latency"}[row.Section]
+		load = strings.Replace("A small application beside "+lowerFirst(load), "beside an idle broker", "alone", 1)
 	}
-	load += map[string]string{sectionReplicated: ", three replicas", sectionReplicatedOnVolumes: ", three replicas on cloud volumes"}[row.Section]
-	_, gain := row.outcome(ours, row.system(sysKafka1))
-	_, latency := row.deciding()
-	switch times := timesWords(1 / gain); {
-	case !row.isBehind():
-		return fmt.Sprintf("%s: Millrace needs %s Kafka's CPU time", load, timesWords(row.cpuOfKafka()))
-	case !row.held(ours):
-		return load + ": only Kafka kept up"
-	case row.timesSmallApplication():
-		return fmt.Sprintf("%s: %s Kafka's median", load, times)
+	return load + map[string]string{
+		sectionOnVolume: " on a cloud volume", sectionOnFar: " on a volume with a long latency",
+		sectionReplicated: ", three replicas", sectionReplicatedOnVolumes: ", three replicas on cloud volumes",
+	}[row.Section]
+}
+
+// loss says by how much Millrace is behind Kafka, or else needs more CPU time.
+func (m match) loss() string {
+	figure, latency := m.deciding()
+	_, gain := m.outcome()
+	millis := func(s *systemRecord) string { return digits(middle(m.values(s, figure))/1e3) + " ms" }
+	switch {
+	case !m.isBehind():
+		return fmt.Sprintf("Millrace needs %s Kafka's CPU time", timesWords(m.cpuShare()))
+	case !m.held(m.ours):
+		return "only Kafka kept up"
+	case m.timesSmallApplication():
+		return fmt.Sprintf("its median latency is %s, against %s with Kafka", millis(m.ours), millis(m.theirs))
 	case latency:
-		return fmt.Sprintf("%s: the p99 from producer to consumer is %s Kafka's", load, times)
-	default:
-		return fmt.Sprintf("%s: Kafka is %s as fast", load, times)
+		return fmt.Sprintf("the p99 from producer to consumer is %s, against %s with Kafka", millis(m.ours), millis(m.theirs))
 	}
+	return fmt.Sprintf("Kafka is %s as fast", timesWords(1/gain))
 }
 
 // lowerFirst returns a title as it stands within a sentence.

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"errors"
-	"flag"
 	"fmt"
-	"io/fs"
 	"maps"
 	"math"
 	"os"
@@ -23,100 +20,58 @@ const (
 	resultFile  = "perf/kafka.json"
 )
 
-// The lines around the generated section of a page.
-const (
-	sectionBegin = "<!-- Begin of the section that `go run ./perf/suite page` generates from perf/kafka.json. -->\n"
-	sectionEnd   = "<!-- End of the generated section. -->\n"
-)
+// sectionEnd is the line behind a generated section.
+const sectionEnd = "<!-- End of the generated section. -->\n"
 
-// The lines around text that was written about the published run. Another run removes it.
-const (
-	remarksBegin = "<!-- Begin of the remarks on the published run. Publishing another run removes them. -->\n"
-	remarksEnd   = "<!-- End of the remarks. -->\n"
-)
+// generated is a section of a page that is made from the result file.
+type generated struct{ file, name, text string }
 
-// runPage publishes a result file, by default the one in the repository. With --merge it adds the rows of the file to that one.
+// begin returns the line before the section.
+func (g generated) begin() string {
+	return "<!-- Begin of the " + g.name + ", which `go run ./perf/suite page` generates from perf/kafka.json. -->\n"
+}
+
+func (d *comparisonFile) sections() []generated {
+	return []generated{{pageFile, "results", d.section()}, {readmeFile, "headline", d.headline()}, {readmeFile, "summary", d.summary()}}
+}
+
+// runPage publishes a result file, by default the one in the repository.
 func runPage(args []string) error {
-	flags := flag.NewFlagSet("suite page", flag.ContinueOnError)
-	merge := flags.Bool("merge", false, "add the rows of the file to the published ones, or replace those of the same name")
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	if flags.NArg() > 1 || *merge && flags.NArg() == 0 {
+	if len(args) > 1 {
 		return errors.New("page takes one result file")
 	}
-	d, err := readComparison(cmp.Or(flags.Arg(0), resultFile))
+	d, err := readComparison(append(args, resultFile)[0])
 	if err != nil {
 		return err
-	}
-	if *merge {
-		old, err := readComparison(resultFile)
-		if err != nil {
-			return err
-		}
-		if d, err = d.mergedInto(old); err != nil {
-			return err
-		}
 	}
 	return d.publish(".")
 }
 
-// sections returns the generated section of each page.
-func (d *comparisonFile) sections() map[string]string {
-	return map[string]string{pageFile: d.section(), readmeFile: d.summary()}
-}
-
-// replaces reports whether d is another run than the one that is published at root. It returns an error if d lacks a row that is
-// published, so that no row can be dropped for its result. The rows in the remarks count if d would remove those.
-func (d *comparisonFile) replaces(root string) (another bool, err error) {
-	old, err := readComparison(filepath.Join(root, resultFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	page, pageErr := os.ReadFile(filepath.Join(root, pageFile))
-	if err = errors.Join(err, pageErr); err != nil {
-		return false, err
-	}
-	another = !old.Started.Equal(d.Started)
-	_, remarks, _, _ := cutBetween(string(page), remarksBegin, remarksEnd)
-	var missing []string
-	for _, w := range comparedRows() {
-		before, now := old.row(w.id), d.row(w.id)
-		published := before != nil && before.Error == "" || another && strings.Contains(remarks, "("+w.id+") |")
-		if published && (now == nil || now.Error != "") {
-			missing = append(missing, w.id)
-		}
-	}
-	if len(missing) > 0 {
-		err = fmt.Errorf("%s would lose the rows %s: run all rows (--all), and measure failed ones again with --repeat", pageFile, strings.Join(missing, ", "))
-	}
-	return another, err
-}
-
-// publish writes the result file, the sections of the pages and the picture into the repository at root.
+// publish writes the result file, the sections of the pages and the picture into the repository at root. It refuses a run that lacks
+// a row of record or has a failed one, so that no row can be dropped for its result.
 func (d *comparisonFile) publish(root string) error {
-	if slices.ContainsFunc(d.Rows, (*rowRecord).caches) {
-		return errors.New("the pages show Millrace with its defaults, and this run has rows with write caching")
+	err := d.failure()
+	if missing := slices.DeleteFunc(slices.Clone(recordRows), func(id string) bool { return d.row(id) != nil }); len(missing) > 0 {
+		err = errors.Join(err, fmt.Errorf("the run lacks the rows %s", strings.Join(missing, ", ")))
 	}
-	d = d.withSeldomRows(root)
-	another, err := d.replaces(root)
 	if err != nil {
-		return err
+		return fmt.Errorf("nothing was published; --resume completes the run: %w", err)
 	}
-	for name, section := range d.sections() {
-		file := filepath.Join(root, name)
+	return d.writePages(root)
+}
+
+func (d *comparisonFile) writePages(root string) error {
+	for _, g := range d.sections() {
+		file := filepath.Join(root, g.file)
 		page, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		before, _, after, found := cutBetween(string(page), sectionBegin, sectionEnd)
+		before, _, after, found := cutBetween(string(page), g.begin(), sectionEnd)
 		if !found {
-			return fmt.Errorf("%s has no generated section", name)
+			return fmt.Errorf("%s has no place for the %s", g.file, g.name)
 		}
-		if head, _, rest, found := cutBetween(before, remarksBegin, remarksEnd); found && another {
-			before = head + strings.TrimPrefix(rest, "\n")
-		}
-		if err := os.WriteFile(file, []byte(before+sectionBegin+section+sectionEnd+after), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(before+g.begin()+g.text+sectionEnd+after), 0o644); err != nil {
 			return err
 		}
 	}
@@ -146,28 +101,16 @@ func (row *rowRecord) system(name string) *systemRecord {
 	return &systemRecord{}
 }
 
-// ours returns the system that the tables compare with the row's others: Millrace with write caching if that has run, or else with its defaults.
-func (row *rowRecord) ours() *systemRecord {
-	if row.caches() {
-		return row.system(sysCached)
-	}
-	return row.system(sysD2)
-}
-
-// caches reports whether Millrace has run the row with write caching.
-func (row *rowRecord) caches() bool { return row.system(sysCached).System != "" }
-
-// repetitions returns a sentence for each commit at which --repeat has measured some of the rows.
-func repetitions(rows []*rowRecord) (text string) {
-	repeated := map[string][]string{}
-	for _, row := range rows {
-		if row.RepeatedAt != "" {
-			repeated[row.RepeatedAt] = append(repeated[row.RepeatedAt], row.ID)
+// resumptions returns a sentence for each commit at which --resume has measured some rows.
+func (d *comparisonFile) resumptions() (text string) {
+	resumed := map[string][]string{}
+	for _, row := range d.Rows {
+		if row.ResumedAt != "" {
+			resumed[row.ResumedAt] = append(resumed[row.ResumedAt], row.ID)
 		}
 	}
-	for _, commit := range slices.Sorted(maps.Keys(repeated)) {
-		text += fmt.Sprintf("\nThese rows failed or were disturbed in that run, and `--repeat` measured them again at commit %s: %s.",
-			commit, strings.Join(repeated[commit], ", "))
+	for _, commit := range slices.Sorted(maps.Keys(resumed)) {
+		text += fmt.Sprintf("\nThe run was resumed at commit %s for rows that were missing, had failed or were disturbed: %s.", commit, strings.Join(resumed[commit], ", "))
 	}
 	return text
 }
@@ -176,19 +119,14 @@ func repetitions(rows []*rowRecord) (text string) {
 func (d *comparisonFile) section() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\nThe figures are from one run of `%s`: commit %s, Apache Kafka %s, %s, %.0f minutes. [%s](%[6]s) has every slice.%s\n",
-		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile, repetitions(d.Rows)+d.evictions())
-	if later := d.laterRuns(); later != "" {
-		fmt.Fprintf(&b, "These rows are from other runs:\n\n%s\n", later)
-	}
-	var losses []string
-	for _, row := range d.byOutcome()[behind] {
-		losses = append(losses, row.ID)
-	}
-	fmt.Fprintf(&b, "%s Each load has a code, which the tables below give in parentheses after its description. The losses by code, the worst first: %s.\n", d.score(), cmp.Or(strings.Join(losses, ", "), "none"))
+		d.Command, d.Commit, d.Kafka, d.Started.Format("2006-01-02"), d.Seconds/60, resultFile, d.resumptions()+d.evictions())
 	if d.Other != "" {
 		fmt.Fprintf(&b, "The other Millrace is `%s`.\n", d.Other)
 	}
-	fmt.Fprintf(&b, `
+	fmt.Fprintf(&b, "\n%s", d.whereKafkaIsBetter())
+	fmt.Fprintf(&b, `## How to read the tables
+
+- Each load has a code in parentheses, which names it in the scripts.
 - A figure is the median of a system's slices. A ratio is Millrace's figure divided by the other one, as the median of paired slices, so it can differ from the ratio of the two medians.
 - The parentheses have the %.0f %% confidence interval of the ratio, or the range of fewer than five pairs. If it includes 1, the load is *undecided*: the systems may be equal, or noise may hide a difference. A single pair counts neither as a win nor as a loss.
 - A Kafka that did not hold the load gets *no ratio*: in some slice it refused records or fell behind a fixed rate.

@@ -16,7 +16,7 @@ const (
 )
 
 var systemColors = map[string]string{
-	sysD2: "#1f6fb5", sysD2Log: "#6aa3d4", sysD2Header: "#3d9a8b", sysOther: "#66788a", sysKafka1: "#c2571a", sysKafka2: "#8a5a00",
+	sysD2: "#1f6fb5", sysCached: "#2e9e6b", sysD2Log: "#6aa3d4", sysD2Header: "#3d9a8b", sysOther: "#66788a", sysKafka1: "#c2571a", sysKafka2: "#8a5a00",
 }
 
 // percentiles are the points of a line: the name of the figure, and its label.
@@ -61,7 +61,7 @@ func (p *plot) y(micros float64) float64 {
 	return plotTop + plotHeight*(p.high-math.Log10(micros))/(p.high-p.low)
 }
 
-// half draws the figures whose names have a prefix. The highest value of each percentile has its label above it.
+// half draws the figures whose names have a prefix. The highest and the lowest value of each percentile have a label.
 func (p *plot) half(left float64, title, prefix string) {
 	p.text(left, plotTop-12, `font-size="13"`, title)
 	for decade := p.low; decade <= p.high; decade++ {
@@ -73,9 +73,10 @@ func (p *plot) half(left float64, title, prefix string) {
 	for i, percentile := range percentiles {
 		x := left + plotInset + float64(i*(plotWidth-2*plotInset)/(len(percentiles)-1))
 		p.text(x, plotTop+plotHeight+28, `text-anchor="middle"`, percentile[1])
-		highest := 0.0
+		highest, lowest := 0.0, math.Inf(1)
 		for _, s := range p.row.Systems {
-			highest = max(highest, middle(p.row.values(s, prefix+percentile[0])))
+			v := middle(p.row.values(s, prefix+percentile[0]))
+			highest, lowest = max(highest, v), min(lowest, v)
 		}
 		for j, s := range p.row.Systems {
 			v, color, shift := middle(p.row.values(s, prefix+percentile[0])), systemColors[single(s.System)], 17.0
@@ -87,7 +88,9 @@ func (p *plot) half(left float64, title, prefix string) {
 			}
 			points[j] += fmt.Sprintf("%.0f,%.0f ", x, p.y(v))
 			fmt.Fprintf(p, `<circle cx="%.0f" cy="%.0f" r="3" fill="%s"/>`, x, p.y(v), color)
-			p.text(x, p.y(v)+shift, `text-anchor="middle" fill="`+color+`"`, digits(v/1e3))
+			if v == highest || v == lowest {
+				p.text(x, p.y(v)+shift, `text-anchor="middle" fill="`+color+`"`, digits(v/1e3))
+			}
 		}
 	}
 	for j, s := range p.row.Systems {

@@ -25,33 +25,34 @@ type plan struct {
 	publish   bool            // a run without a failure is put into the repository
 	brief     bool            // fewer rounds, and warm-ups of a fixed length
 	speedOnly bool            // for the gate: no records are read back, no rounds are dropped, and the disk's own rate is not measured
-	earlier   *comparisonFile // the result whose spoiled rows are repeated; nil in a new run
+	earlier   *comparisonFile // the result that is resumed; nil in a new run
 
 	long            time.Duration // measured time of the row that runs without a pause
 	makerWarmup     time.Duration // of MirrorMaker 2
 	slices, history int           // of the rows of tiered storage
 	volume          volumeShape
-	all             bool // also run the seldom rows
-	diskRate        int  // MB/s of each disk in the row Disks
+	diskRate        int // MB/s of each disk in the row Disks
 }
 
 // comparedSystems has the systems that --systems may name. Rows of three nodes run them as clusters.
 var comparedSystems = []string{sysD2, sysCached, sysKafka1, sysKafka2, sysKafka0, sysD2Log, sysD2Header, sysOther, sysNullWait}
+
+// promised has the systems that a row has beside Millrace with its defaults, unless --systems is set.
+var promised = []string{sysCached, sysKafka1, sysKafka2}
 
 // nullRows are the rows that the null broker can run. It has no records for a consumer, and no TLS.
 var nullRows = []string{"W1", "W2", "X-W1"}
 
 func parsePlan(args []string) (*plan, error) {
 	p := &plan{}
-	var repeat string
+	var resumed string
 	fs := flag.NewFlagSet("suite compare", flag.ContinueOnError)
 	p.addFlags(fs, comparedSystems)
 	fs.StringVar(&p.other, "other", "", "another Millrace binary, which runs as the system "+sysOther)
 	fs.StringVar(&p.ram, "ram-dir", "/dev/shm", "directory on a RAM disk")
 	fs.Var(&p.settings, "settings", "further settings of Millrace, but not of --other: name=value, separated by commas")
 	p.volume.addFlags(fs)
-	fs.BoolVar(&p.all, "all", false, "also measure the published rows that a run of record takes over from the last one")
-	fs.StringVar(&repeat, "repeat", "", "result file of a run whose failed and disturbed loads are measured again")
+	fs.StringVar(&resumed, "resume", "", "result file of a run of record whose missing, failed and disturbed rows are measured")
 	fs.BoolVar(&p.cluster, "cluster", false, "only the rows of three nodes")
 	fs.BoolVar(&p.quick, "quick", false, "only show that everything runs: one short round, hardly any warm-up")
 	fs.BoolVar(&p.brief, "brief", false, "five rounds, after warm-ups of a fixed length")
@@ -59,9 +60,9 @@ func parsePlan(args []string) (*plan, error) {
 	fs.BoolVar(&p.publish, "publish", false, "put the result into the repository, as the command page does")
 	fs.IntVar(&p.rounds, "rounds", 0, "rounds of every row (default: 8 of most)")
 	fs.DurationVar(&p.duration, "duration", 0, "measured time of one slice (default: 1.5s in most rows)")
-	fs.DurationVar(&p.budget, "budget", 0, "time for the whole run (default 100m; with --all 200m)")
+	fs.DurationVar(&p.budget, "budget", 0, "time for the whole run, of which the warm-ups get what the rows leave (default 110m)")
 	fs.DurationVar(&p.warmupCap, "warmup-cap", 0, "longest warm-up of one system for one row (default 150s; 20m with three replicas at full speed)")
-	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 3m)")
+	fs.DurationVar(&p.long, "long", 0, "measured time of the row "+steadyID+" (default 1m)")
 	fs.DurationVar(&p.makerWarmup, "maker-warmup", 0, "warm-up of MirrorMaker 2 (default 1m)")
 	fs.Int64Var(&p.backlog, "backlog", 0, "bytes that the consumers of backlogs read (default 1500000000)")
 	fs.IntVar(&p.partitions, "partitions", 0, "partitions of the rows Start (default 10000) and Failover-large (default 100000)")
@@ -71,7 +72,7 @@ func parsePlan(args []string) (*plan, error) {
 	if err := fs.Parse(args); err != nil {
 		return nil, err
 	}
-	p.unpinned = p.other != "" || slices.Contains(p.systems, sysD2Log) || slices.Contains(p.systems, sysD2) && slices.Contains(p.systems, sysCached)
+	p.unpinned = p.other != "" || slices.Contains(p.systems, sysD2Log)
 	pick(&p.options, &p.rounds, 0, 1)
 	if p.brief {
 		p.rounds = cmp.Or(p.rounds, calmMin)
@@ -79,17 +80,14 @@ func parsePlan(args []string) (*plan, error) {
 	pick(&p.options, &p.slice, 400*time.Millisecond, 150*time.Millisecond)
 	pick(&p.options, &p.duration, 0, time.Second)
 	pick(&p.options, &p.partitions, 0, 300)
-	pick(&p.options, &p.long, 3*time.Minute, time.Second)
+	pick(&p.options, &p.long, time.Minute, time.Second)
 	pick(&p.options, &p.makerWarmup, time.Minute, time.Second)
 	pick(&p.options, &p.backlog, 1.5e9, 2e7)
 	pick(&p.options, &p.fill, 3*time.Second, time.Second/2)
 	pick(&p.options, &p.slices, 20, 2)
 	pick(&p.options, &p.history, 100, 2)
 	pick(&p.options, &p.warmupCap, 150*time.Second, time.Second)
-	if p.all {
-		p.budget = cmp.Or(p.budget, 200*time.Minute)
-	}
-	p.budget = cmp.Or(p.budget, 100*time.Minute)
+	p.budget = cmp.Or(p.budget, 110*time.Minute)
 	p.command = "perf/compare.sh KAFKA_HOME"
 	fs.Visit(func(f *flag.Flag) {
 		switch f.Name {
@@ -103,30 +101,35 @@ func parsePlan(args []string) (*plan, error) {
 	if fs.NArg() > 0 {
 		return nil, fmt.Errorf("%q is not a flag", fs.Arg(0))
 	}
-	if repeat != "" {
-		if err := p.repeatSpoiled(repeat); err != nil {
+	if p.publish && (len(p.rows) > 0 || len(p.systems) > 0 || p.cluster) {
+		return nil, errors.New("--publish needs all rows of record, with all their systems")
+	}
+	if resumed != "" {
+		if err := p.resume(resumed); err != nil {
 			return nil, err
 		}
 	}
 	return p, p.choose()
 }
 
-// repeatSpoiled selects the rows of an earlier run that failed, and its loads that the host disturbed. It refuses --rows, so that
-// no row is repeated for its result.
-func (p *plan) repeatSpoiled(file string) (err error) {
+// resume selects the rows of record that an earlier run lacks, and those that failed or that the host disturbed. It refuses --rows, so
+// that no row is repeated for its result.
+func (p *plan) resume(file string) (err error) {
 	if len(p.rows) > 0 {
-		return errors.New("--repeat selects the rows itself: leave out --rows")
+		return errors.New("--resume selects the rows itself: leave out --rows")
 	}
 	if p.earlier, err = readComparison(file); err != nil {
 		return err
 	}
-	for _, row := range p.earlier.Rows {
-		if _, disturbed := row.counted(); disturbed || row.Error != "" {
-			p.rows = append(p.rows, row.ID)
+	for _, id := range recordRows {
+		if row := p.earlier.row(id); row == nil || row.failure() != nil {
+			p.rows = append(p.rows, id)
+		} else if _, disturbed := row.counted(); disturbed {
+			p.rows = append(p.rows, id)
 		}
 	}
 	if len(p.rows) == 0 {
-		return fmt.Errorf("%s has no row that failed or was disturbed", file)
+		return fmt.Errorf("%s is complete, and has no row that failed or was disturbed", file)
 	}
 	return nil
 }
@@ -149,7 +152,7 @@ func (p *plan) choose() error {
 	}
 	for _, r := range all {
 		named := slices.ContainsFunc(p.rows, func(name string) bool { return matches(r.id, name) })
-		usual := len(p.rows) == 0 && (!r.optional && (p.all || !slices.Contains(seldomRows, r.id)) || p.cluster) && (r.cases == nil || len(p.systems) == 0)
+		usual := len(p.rows) == 0 && (slices.Contains(recordRows, r.id) || p.cluster) && (r.cases == nil || len(p.systems) == 0)
 		if (named || usual) && (!p.cluster || r.setup.nodes() > 1) && len(p.systemsOf(r)) > 0 {
 			p.chosen = append(p.chosen, r)
 		}
@@ -160,7 +163,7 @@ func (p *plan) choose() error {
 	return nil
 }
 
-// systemsOf returns the systems of a row. Kafka without flushes comes before Kafka with them, which is the same process.
+// systemsOf returns the systems of a row. Each broker with its defaults comes before its other promise, which is the same process.
 func (p *plan) systemsOf(r *workload) (systems []string) {
 	switch {
 	case r.setup == ownServers:
@@ -169,10 +172,9 @@ func (p *plan) systemsOf(r *workload) (systems []string) {
 		return []string{sysD2, sysKafka1}
 	}
 	for _, system := range comparedSystems {
-		usual := system == sysD2 || system == sysKafka1 && r.kafka == kafkaUsually || system == sysOther && p.other != ""
-		wanted := slices.Contains(p.systems, system) || len(p.systems) == 0 && usual
-		if !wanted || system == sysKafka2 && r.unflushed || isKafka(system) && (r.section == sectionReplicas || r.kafka == kafkaNever) ||
-			isNull(system) && !slices.Contains(nullRows, r.id) {
+		beside := r.kafka == kafkaUsually && r.section != sectionReplicas
+		usual := system == sysD2 || beside && slices.Contains(promised, system) || system == sysOther && p.other != ""
+		if wanted := slices.Contains(p.systems, system) || len(p.systems) == 0 && usual; !wanted || !r.runsOn(system) {
 			continue
 		}
 		if r.setup.nodes() > 1 {
@@ -187,6 +189,17 @@ func (p *plan) systemsOf(r *workload) (systems []string) {
 		systems = append(systems, r.partners...)
 	}
 	return systems
+}
+
+// runsOn reports whether a row of the comparison can run on a system.
+func (w *workload) runsOn(system string) bool {
+	switch {
+	case isKafka(system) && (w.section == sectionReplicas || w.kafka == kafkaNever), system == sysKafka2 && w.unflushed:
+		return false
+	case system == sysCached || system == sysKafka2:
+		return !w.reads && w.section != sectionTransactions // a setting of the topic does not reach the coordinators
+	}
+	return !isNull(system) || slices.Contains(nullRows, w.id)
 }
 
 // needsKafka reports whether a row runs Kafka or one of its tools.
@@ -295,9 +308,6 @@ func (p *plan) needs(from, to int) (sum time.Duration) {
 		for _, system := range p.systemsOf(r) {
 			slice := leadIn + p.windowOf(r) + restEach + r.overhead
 			warmup := max(p.leastWarmupFor(r, system, first), min(p.warmupCap, 2*(p.sliceOf(r)+r.overhead)))
-			if system == sysKafka0 && r.warmup > 0 { // this row starts its process
-				warmup += leastFirstJVM
-			}
 			if r.heavier != nil && isKafka(system) {
 				warmup *= 2
 			}
@@ -328,6 +338,6 @@ func (p *plan) printBudget(out io.Writer) {
 	all := p.needs(0, len(p.chosen))
 	fmt.Fprintf(out, "  %-16s %4.0f s of %.0f s; the rest is for longer warm-ups\n", "all", all.Seconds(), p.budget.Seconds())
 	if all > p.budget {
-		fmt.Fprintln(out, "WARNING: the last rows will not run; raise --budget")
+		fmt.Fprintln(out, "WARNING: the run will exceed its budget, with the shortest warm-ups")
 	}
 }

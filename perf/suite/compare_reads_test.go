@@ -23,8 +23,7 @@ func TestSlicesWithoutReadsFromTheDeviceCountInTheirMedian(t *testing.T) {
 func TestASlowCompactionIsALoss(t *testing.T) {
 	d := inventedRun(t)
 	setSlices(d, "Compaction", sysD2, "rate", 10)
-	requireAll(t, d.section(), "the worst first: Compaction.")
-	requireAll(t, d.summary(), "- Compaction: Kafka is 100 times as fast.")
+	requireAll(t, d.section(), "- Compaction (Compaction): Kafka is 100 times as fast.")
 }
 
 func TestACompactedTopicHasExactlyTheNewestRecordOfEachKey(t *testing.T) {

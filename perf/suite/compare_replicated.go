@@ -41,7 +41,7 @@ func replicatedRows(s setup, waiting *workload) (rows []*workload) {
 	loads := []*workload{waiting, requestRow("lz4", 8), requestRow("lz4", fullBatch)}
 	if s.onVolume() {
 		alone := *waiting
-		alone.id, alone.title, alone.args, alone.optional = "W1-1", "One task that waits for each record of 256 B", []string{"-c", "1"}, true
+		alone.id, alone.title, alone.args = "W1-1", "One task that waits for each record of 256 B", []string{"-c", "1"}
 		loads = slices.Concat(loads[:1], []*workload{&alone}, loads[1:], []*workload{replicatedBacklogRow()})
 	}
 	for _, load := range loads {
@@ -61,7 +61,7 @@ func replicatedBacklogRow() *workload {
 	r := batchRow(16, 100, 8*clusterNodes) // fewer producers may leave the disks time to copy the batches to segments
 	r.note = "The backlog was written at full speed, so Millrace reads it from [kept files](docs/internals/kept-files.md#reading)."
 	r.id, r.title, r.run, r.backlog = "backlog", "A consumer reads a backlog of 16 KiB batches from the disks", loadColdBacklog, r.args
-	r.cold, r.counted, r.unflushed, r.rounds, r.overhead = true, false, true, calmMin, 2*hostReclaims
+	r.cold, r.counted, r.reads, r.rounds, r.overhead = true, false, true, calmMin, 2*hostReclaims
 	r.prepare = func(ctx context.Context, c *comparison, p *contender) error {
 		if err := c.makeCold(ctx, p.srv); err != nil {
 			return err
@@ -169,7 +169,7 @@ func replicatedIntro(first *rowRecord) string {
 // warmupRemark returns the sentences that say how quickly the systems of a replicated row were warm, or "".
 func (row *rowRecord) warmupRemark() string {
 	var all []string
-	if ours := row.ours().Warmup.Slices; len(ours) > 0 && row.Unit == unitRecords {
+	if ours := row.millrace().Warmup.Slices; len(ours) > 0 && row.Unit == unitRecords {
 		all = append(all, fmt.Sprintf("The first slice of the new cluster had %s %s.", digits(ours[0].Rate), row.Unit))
 	}
 	if seconds := row.system(sysKafka1).Warmup.Seconds; seconds > 0 {

@@ -34,5 +34,5 @@ func TestAReplicatedRowShowsTheFirstSliceAndKafkasWarmUp(t *testing.T) {
 	row.DiskRates = []float64{375}
 	setSlices(d, row.ID, sysD2, "rate", 500)
 	requireAll(t, d.section(), "**V-Q-lz4-250x3**: The first slice of the new cluster had 750,000 records/s. Kafka warmed up for 1,200 s.")
-	requireAll(t, d.summary(), "page cache:\n  - V-Q-lz4-250x3, three replicas on cloud volumes: Kafka is 2.0 times as fast.")
+	requireAll(t, d.section(), "page cache:\n  - V-Q-lz4-250x3, three replicas on cloud volumes (V-Q-lz4-250x3): Kafka is 2.0 times as fast.")
 }

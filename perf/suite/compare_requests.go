@@ -46,13 +46,13 @@ func neighbourRows() []*workload {
 	row := func(id, title, codec string, producers int, args ...string) *workload {
 		r := requestRow(codec, fullBatch)
 		r.id, r.title, r.section, r.run, r.producers, r.args = id, title, sectionNeighbours, loadWithNeighbour, producers, append(r.args, args...)
-		r.diskBound, r.unflushed = false, true
+		r.diskBound = false
 		return r
 	}
 	fixed := row("N-fixed", "One connection with lz4 at 400,000 records/s", "lz4", 1, "--request-partitions", "48", "--rate", "400000")
 	full := row("N-full", "One connection with lz4 at full speed", "lz4", 1, "--request-partitions", "48")
 	many := row("N-zstd", "Eight connections with zstd at full speed", "zstd", 8)
-	full.partners, many.partners, many.optional = []string{sysD2Header}, []string{sysD2Header}, true
+	many.partners = []string{sysD2Header}
 	return []*workload{fixed, full, many}
 }
 
@@ -62,8 +62,8 @@ const figureSmall = "small_"
 // loadWithNeighbour runs the bulk load of a row. Meanwhile a franz-go producer sends 500 records/s to another topic. The bulk load
 // lasts until that producer has finished, because a stalled broker delays its start by seconds.
 func loadWithNeighbour(ctx context.Context, s *suite, t *trial) error {
-	topic := topicShape{"neighbour", 1}
-	if err := t.srv.createTopic(ctx, topic); err != nil {
+	topic := topicShape{"neighbour-" + strings.ReplaceAll(t.System, "+", "-"), 1}
+	if err := t.createTopic(ctx, topic, nil); err != nil {
 		return err
 	}
 	var small *bench.Report

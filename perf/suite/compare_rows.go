@@ -67,12 +67,13 @@ const (
 // toolRecord is the size of the records of Kafka's tools.
 const toolRecord = 1000
 
-// seldomRows are published rows that take long for what they add to the others. A run of record measures them only with --all, and
-// otherwise keeps their published results.
-var seldomRows = []string{
-	"R100", "B16-1000", "B64-100-tls", "J-zstd", "J-zstd-header", "Q-zstd-8", "Q-snappy-250", "Q-gzip-250", "C-wake-old", "C-full", "C-wide",
-	"K-producer", "K-consumer", "Keysx3", "X-none-1", "X-tls", "Tier-history", "Failover-large", "Start", "Groups",
-	"W1x3", "Q-lz4-8x3", "Q-lz4-250x3", "V-W1x3", "V-Q-lz4-8x3", "V-Q-lz4-250x3", "V-backlogx3", "V-slow",
+// recordRows are the rows of a run of record, which are published. Each answers a user's question that no other one answers. The others
+// run only if --rows names them.
+var recordRows = []string{
+	"B16-100", "B64-100", "B1000-4", "B1000-long", "W1", "W2", "P50", "Q-lz4-8", "Q-lz4-250", "N-full",
+	"C-first-250", "C-first-8", "C-full", "C-live", "Compaction", steadyID, "Mirror-forward", "Mirror-catch-up", "Mirror-switch", "T16", "B64-100-tls",
+	"W1x3", "Q-lz4-8x3", "Q-lz4-250x3", "Keys-halfx3", "V-alone", "V-bulk8", "V-backlogx3", "V-far-old1",
+	"Disks", "Tier-produce", "Failover", "Failover-large", "Start",
 }
 
 // comparedRows returns the rows of the comparison in the order in which they run.
@@ -86,18 +87,10 @@ func comparedRows() []*workload {
 	return slices.Concat(
 		batchRows(), []*workload{w1}, clientRows(), jsonRows(), requestRows(), neighbourRows(), sharingRows(oneNode), backlogRows(), []*workload{wideRow()},
 		toolRows(), []*workload{shareGroupRow(), compactionRow(), keyedRow(), steadyRow()}, mirrorRows(), transactionRows(), []*workload{secured},
-		optional(withoutUring(batchRow(16, 100, 4), withThreads), &ram), sharingRows(withStore),
-		replicatedRows(threeNodes, w1), optional(replicatedRow(batchRow(16, 100, 2*clusterNodes))), []*workload{replicatedRow(keyedRow()), heldRow()},
+		[]*workload{withoutUring(batchRow(16, 100, 4), withThreads), &ram}, sharingRows(withStore),
+		replicatedRows(threeNodes, w1), []*workload{replicatedRow(batchRow(16, 100, 2*clusterNodes)), replicatedRow(keyedRow()), heldRow()},
 		sharingRows(threeNodes), replicaRows(w1), farLinkRows(w1), sharingRows(oneVolume), sharingRows(volumeWithStore),
-		replicatedRows(threeVolumes, w1), sharingRows(threeVolumes), sharingRows(farVolume),
-		optional(farRowsWithoutUring()...), featureRows())
-}
-
-func optional(rows ...*workload) []*workload {
-	for _, r := range rows {
-		r.optional = true
-	}
-	return rows
+		replicatedRows(threeVolumes, w1), sharingRows(threeVolumes), sharingRows(farVolume), farRowsWithoutUring(), featureRows())
 }
 
 // withoutUring moves a row to a setup in which Millrace has no io_uring, as in a container.
@@ -150,8 +143,9 @@ func batchRows() []*workload {
 	long.rounds, long.window, long.unflushed = 3, 30*time.Second, true
 	long.settings = map[string]string{"segment.bytes": strconv.Itoa(256 << 20), "retention.bytes": strconv.Itoa(3 << 29)}
 	long.note = "A slice is long enough for the kernel to hold Kafka to the rate of its writeback. Retention keeps 6 GiB, more than may be dirty on this machine."
-	return append([]*workload{batchRow(16, 100, 4), batchRow(64, 100, 4), small, batchRow(1000, 4, 4), batchRow(16, 1000, 4), read, deleted},
-		optional(long, batchRow(64, 1000, 4), batchRow(64, 4, 4))...)
+	return []*workload{
+		batchRow(16, 100, 4), batchRow(64, 100, 4), small, batchRow(1000, 4, 4), long, batchRow(16, 1000, 4), read, deleted, batchRow(64, 1000, 4), batchRow(64, 4, 4),
+	}
 }
 
 // clientRows returns the loads of small requests and of client libraries.
@@ -164,8 +158,9 @@ func clientRows() []*workload {
 	rdkafka.counted = true
 	stream := sameLoad("W10", "One client that fills batches of up to 1 MB, 16 partitions")
 	stream.unit, stream.diskBound, stream.counted = unitMB, true, true
-	return append([]*workload{sameLoad("W2", "128 connections, one record of 256 B a request"), many},
-		optional(rdkafka, stream, sameLoad("W8", "128 tasks on 32 clients, 16 partitions, 256 B"))...)
+	return []*workload{
+		sameLoad("W2", "128 connections, one record of 256 B a request"), many, rdkafka, stream, sameLoad("W8", "128 tasks on 32 clients, 16 partitions, 256 B"),
+	}
 }
 
 // jsonRows returns the loads of compressed batches. They are compressed in advance, since a client would take more CPU time than the broker.
@@ -217,7 +212,7 @@ const steadyID = "Steady"
 func steadyRow() *workload {
 	r := benchRow(steadyID, "30,000 records of 1 KiB a second without a pause, while retention deletes", 16,
 		"-m", "end-to-end", "--rate", "30000", "--linger", "1", "--idempotent")
-	r.section, r.size, r.long, r.deleting, r.unflushed = sectionFixed, recordLarge, true, true, true
+	r.section, r.size, r.long, r.deleting = sectionFixed, recordLarge, true, true
 	r.settings = map[string]string{"segment.bytes": strconv.Itoa(64 << 20), "retention.bytes": strconv.Itoa(192 << 20)}
 	return r
 }
@@ -244,11 +239,12 @@ func toolRows() []*workload {
 	const queued = "Each slice starts a new JVM, and the rate includes its warm-up, so a tool that keeps running is faster. " +
 		"The tool sends as fast as it can, so its latency is mostly the wait in its own buffer."
 	consumer := row("K-consumer", "`kafka-consumer-perf-test.sh`", unitMB, loadConsumerTool, "The rate is the tool's `fetch.nMsg.sec`, which leaves out the time to join the group. The records have been read before, and are in memory.")
-	consumer.section, consumer.unflushed = sectionConsumers, true
-	return append([]*workload{row("K-producer", "`kafka-producer-perf-test.sh`", unitMB, loadProducerTool, queued), consumer}, optional(
+	consumer.section, consumer.reads = sectionConsumers, true
+	return []*workload{
+		row("K-producer", "`kafka-producer-perf-test.sh`", unitMB, loadProducerTool, queued), consumer,
 		row("K-payload", "`kafka-producer-perf-test.sh` with a payload file", unitMB, loadPayloadTool, queued),
 		row("K-latency", "`kafka-e2e-latency.sh`", unitRecords, loadLatencyTool, "One record is on its way at a time, so the rate is the inverse of the mean latency. The tool rounds percentiles down to whole milliseconds."),
-	)...)
+	}
 }
 
 // transactionRows returns the rows of transactions and offset commits. Kafka needs minutes to warm up for each kind. Those with 16
@@ -256,14 +252,15 @@ func toolRows() []*workload {
 func transactionRows() []*workload {
 	transactions := func(id, title string) *workload {
 		r := sameLoad(id, title)
-		r.section, r.unit, r.partitions, r.unflushed, r.rounds, r.partners = sectionTransactions, unitTransactions, 0, true, calmMin, []string{sysKafka0}
+		r.section, r.unit, r.partitions, r.rounds = sectionTransactions, unitTransactions, 0, calmMin
 		return r
 	}
 	many, one := transactions("T16", "16 producers, transactions of one record"), transactions("T1", "One producer, transactions of one record")
 	many.note = "Kafka answers a commit before it has written the markers. If the next transaction's first write arrives before them, Kafka retries it after " +
-		"`add.partitions.to.txn.retry.backoff.ms`, which is 20 by default. Unless a line says otherwise, Kafka has the lowest valid value, 1."
+		"`add.partitions.to.txn.retry.backoff.ms`, which is 20 by default. Unless a line says otherwise, Kafka has the lowest valid value, 1. " +
+		"Millrace flushes transactions also with write caching."
 	commits := benchRow("O32", "32 groups that each wait for their offset commit", 1, "-c", "32")
-	commits.section, commits.unit, commits.generator, commits.unflushed, commits.rounds = sectionTransactions, unitCommits, withCommits, true, calmMin
+	commits.section, commits.unit, commits.generator, commits.rounds = sectionTransactions, unitCommits, withCommits, calmMin
 	many.warmup, commits.warmup = 2*time.Minute, time.Minute
 	return []*workload{many, one, commits}
 }
@@ -271,9 +268,8 @@ func transactionRows() []*workload {
 // shareGroupRow returns the row of a share group.
 func shareGroupRow() *workload {
 	shares := sameLoad("G16", "A share group of 16 consumers, one record at a time")
-	shares.section, shares.run, shares.overhead, shares.counted, shares.unflushed = sectionConsumers, loadShares, 4*time.Second, true, true
+	shares.section, shares.run, shares.overhead, shares.counted, shares.reads = sectionConsumers, loadShares, 4*time.Second, true, true
 	shares.note = "The consumers set `fetch.max.bytes` to 4 KiB for both brokers. For each ShareFetch request Kafka reads the header of every batch " +
 		"within that size, one request at a time, so the default of 50 MB would measure that scan."
-	shares.optional = true
 	return shares
 }

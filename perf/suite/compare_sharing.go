@@ -48,7 +48,6 @@ type sharingCase struct {
 	kafka       kafkaUse
 	window      time.Duration // 0: the usual one
 	slow        bool          // each trial prepares data
-	optional    bool          // also on the volume
 	far         bool          // it has a row on the volume with a long latency too
 }
 
@@ -60,14 +59,14 @@ func sharingCases() []sharingCase {
 		{name: "bulk8", title: "8 bulk connections", app: smallProducer, neighbour: eight, far: true},
 		{name: "bulk32", title: "32 bulk connections", app: smallProducer, neighbour: thirtyTwo},
 		{name: "small", title: "Bulk with small batches", app: smallProducer, neighbour: bulk(append(producers(8, 8, 16), "--json-values", "--compression", "lz4"))},
-		{name: "commits", title: "8 bulk connections, and the application commits offsets", app: offsetCommitter, neighbour: eight, optional: true},
-		{name: "txn", title: "8 bulk connections, and the application commits transactions", app: transactionalProducer, neighbour: eight, optional: true},
-		{name: "two", title: "Two bulk producers, of which the first has five times the bytes in flight", app: smallProducer, neighbour: two, optional: true},
-		{name: "solo-two", title: "Those two bulk producers without the application", neighbour: two, optional: true},
-		{name: "solo-bulk", title: "8 bulk connections without the application", neighbour: eight, optional: true, far: true},
-		{name: "solo-commits", title: "8 bulk connections, and only a consumer that commits every 5 s", neighbour: bulkWithConsumer, window: 10 * time.Second, optional: true},
-		{name: "solo-old", title: "One consumer of old records without the application", neighbour: oldReaders(1), slow: true, optional: true, far: true},
-		{name: "lag", title: "A consumer of old records, and producers of two thirds of the disk's rate", app: smallProducer, neighbour: laggingReader, slow: true, optional: true},
+		{name: "commits", title: "8 bulk connections, and the application commits offsets", app: offsetCommitter, neighbour: eight},
+		{name: "txn", title: "8 bulk connections, and the application commits transactions", app: transactionalProducer, neighbour: eight},
+		{name: "two", title: "Two bulk producers, of which the first has five times the bytes in flight", app: smallProducer, neighbour: two},
+		{name: "solo-two", title: "Those two bulk producers without the application", neighbour: two},
+		{name: "solo-bulk", title: "8 bulk connections without the application", neighbour: eight, far: true},
+		{name: "solo-commits", title: "8 bulk connections, and only a consumer that commits every 5 s", neighbour: bulkWithConsumer, window: 10 * time.Second},
+		{name: "solo-old", title: "One consumer of old records without the application", neighbour: oldReaders(1), slow: true, far: true},
+		{name: "lag", title: "A consumer of old records, and producers of two thirds of the disk's rate", app: smallProducer, neighbour: laggingReader, slow: true},
 		{name: "old1", title: "One consumer of old records", app: smallProducer, neighbour: oldReaders(1), slow: true, far: true},
 		{name: "old4", title: "Four consumers of old records", app: smallProducer, neighbour: oldReaders(4), slow: true},
 		{name: "compact", title: "Compaction", app: smallProducer, neighbour: compaction, kafka: kafkaIfNamed, slow: true},
@@ -75,24 +74,24 @@ func sharingCases() []sharingCase {
 		{name: "upload", title: "Uploads to a tier store", app: smallProducer, neighbour: uploads, disk: withStore, kafka: kafkaNever, slow: true},
 		{name: "bulkx3", title: "24 bulk connections on three nodes", app: smallProducer, neighbour: bulk(fullBatches(24)), disk: threeNodes, kafka: kafkaIfNamed},
 		{name: "catchup", title: "One of three replicas catches up", app: smallProducer, neighbour: catchingUp, disk: threeNodes, kafka: kafkaIfNamed, slow: true},
-		{name: "restart", title: "A producer at full speed during a rolling restart", app: followingProducer, neighbour: rollingRestart, disk: threeNodes, kafka: kafkaIfNamed, slow: true, optional: true},
+		{name: "restart", title: "A producer at full speed during a rolling restart", app: followingProducer, neighbour: rollingRestart, disk: threeNodes, kafka: kafkaIfNamed, slow: true},
 	}
 }
 
-// sharingRows returns the rows of a setup in which clients share a disk. On the machine's disk, only two of them run by default.
+// sharingRows returns the rows of a setup in which clients share a disk.
 func sharingRows(s setup) (rows []*workload) {
 	for _, c := range append(sharingCases(), slowDiskCase) {
 		r := &workload{
 			id: "D-" + c.name, title: c.title, note: c.note, section: sectionOnDisk, unit: unitMB, setup: s, size: eventBytes, partitions: 48,
-			run: c.run, prepare: c.prepare, companion: &workload{size: eventBytes}, kafka: c.kafka, fresh: true, unflushed: true,
-			rounds: 3, window: max(c.window, 4*time.Second), overhead: 2 * time.Second, optional: c.name != "bulk8" && c.name != "bulk32",
+			run: c.run, prepare: c.prepare, companion: &workload{size: eventBytes}, kafka: c.kafka, fresh: true,
+			rounds: 3, window: max(c.window, 4*time.Second), overhead: 2 * time.Second,
 		}
 		switch {
 		case s == c.disk && c.name != slowDiskCase.name:
 		case s == onVolumes[c.disk]:
-			r.id, r.section, r.optional = "V-"+c.name, sectionOnVolume, c.optional
+			r.id, r.section = "V-"+c.name, sectionOnVolume
 		case s == farVolume && c.far:
-			r.id, r.section, r.optional = "V-far-"+c.name, sectionOnFar, c.optional || c.name == "alone"
+			r.id, r.section = "V-far-"+c.name, sectionOnFar
 		default:
 			continue
 		}
@@ -128,7 +127,7 @@ func (p *contender) addSideTopic(ctx context.Context, suffix string, partitions 
 	if p.topics = slices.Insert(p.topics, 0, name); partitions == 0 {
 		return nil
 	}
-	return p.srv.createTopic(ctx, topicShape{name, partitions})
+	return p.createTopic(ctx, topicShape{name, partitions}, nil)
 }
 
 // run starts the application, and measures it from the start of the neighbour to its end.

@@ -180,7 +180,7 @@ func (c *comparison) oldTopics(ctx context.Context, p *contender, count int) ([]
 		if err := c.addTopic(ctx, old); err != nil {
 			return nil, err
 		}
-		if err := p.srv.createTopic(ctx, topicShape{old.topic(), 16}); err != nil {
+		if err := p.createTopic(ctx, topicShape{old.topic(), 16}, nil); err != nil {
 			return nil, err
 		}
 		if _, err := c.writeBacklog(ctx, old, old.topic(), c.backlogBytes()/float64(count)); err != nil {

@@ -44,8 +44,7 @@ func TestASharingRowShowsApplicationNeighboursAndControls(t *testing.T) {
 	for figure, value := range map[string]float64{"small_p99": 30_000, figureSecond: 40, figureStall: 2000, figureWrite: 7000} {
 		setSlices(d, "V-bulk8", sysD2, figure, value)
 	}
-	requireAll(t, d.tables(), "(V-bulk8) | Millrace, flushing | 1.00 / 30.0 | 2,000 and 40.0 | 2.00 / 7.00 |  |  |\n"+
-		"|  | Kafka, not flushing | 2.00 | 1,000 |  | 0.50 (0.50 to 0.50) | 2.00 (2.00 to 2.00) |")
+	requireAll(t, d.tables(), "(V-bulk8) | Both flush | 1.00 / 30.0, 2.00 | 0.50 (0.50 to 0.50) | 2,000 and 40.0, 1,000 | 2.00 (2.00 to 2.00) | 2.00 / 7.00 |")
 }
 
 func TestASliceInWhichTheMachineStalledIsReplaced(t *testing.T) {

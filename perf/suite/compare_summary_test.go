@@ -12,22 +12,25 @@ import (
 	"millrace/internal/testkit/must"
 )
 
-// inventedRun returns a run of the default plan in which Millrace has twice the rate, and half the latency and CPU time, of its partner.
+// inventedRun returns a run of all rows in which Millrace has twice the rate, and half the latency and CPU time, of its partners.
 func inventedRun(t *testing.T) *comparisonFile {
 	t.Helper()
-	p := must.Get(parsePlan([]string{"--all"}))
+	p := must.Get(parsePlan([]string{"--rows", "*"}))
 	d := &comparisonFile{Commit: "abc", Kafka: "4.0.0", Command: p.command, Started: time.Unix(1e9, 0).UTC(), Machine: &machineFacts{}}
 	for _, w := range p.chosen {
-		row := &rowRecord{ID: w.id, Title: w.id, Section: w.section, Unit: w.unit}
+		row := &rowRecord{ID: w.id, Title: w.id, Section: w.section, Unit: w.unit, Reads: w.reads}
 		if d.Rows = append(d.Rows, row); w.cases != nil {
 			continue
 		}
 		for i, system := range p.systemsOf(w) {
-			s, worse := &systemRecord{System: system}, float64(min(i, 1)+1)
+			s, worse := &systemRecord{System: system}, 2.0
+			if i == 0 || single(system) == sysCached {
+				worse = 1
+			}
 			for range calmMin {
 				rate := 2000 / worse
 				if w.section == sectionFixed {
-					rate = 2000
+					rate, row.Offered = 2000, 2000
 				}
 				s.Rounds = append(s.Rounds, &result{Rounds: 1, Figures: map[string]float64{
 					"rate": rate, "mb": rate, "us_per_msg": worse / 2, "e2e_p99": 1000 * worse, "small_p50": 1000 * worse,
@@ -55,59 +58,60 @@ func requireAll(t *testing.T, text string, wanted ...string) {
 	}
 }
 
-func TestTheREADMEHasTheChosenLoadsAndEveryLoss(t *testing.T) {
+func TestEachPromiseIsComparedWithItsLike(t *testing.T) {
 	d := inventedRun(t)
-	if lines := strings.Count(d.summary(), "\n| ") - 1; lines != len(summaryRows) || strings.Contains(d.summary(), "Kafka is better") {
+	for _, id := range []string{"Q-lz4-8", "Q-lz4-250"} {
+		for system, rate := range map[string]float64{sysD2: 600, sysKafka2: 200, sysCached: 1500, sysKafka1: 1000} {
+			setSlices(d, id, system, "rate", rate)
+		}
+	}
+	setSlices(d, "W1x3", sysKafka2, "rate", 4000)
+	setSlices(d, "W1", sysCached, "rate", 800, 900, 1100)
+	requireAll(t, d.headline(),
+		"takes 600 records/s of 200 B in large lz4 batches: 3.0 times as fast as Kafka with `flush.messages=1`.",
+		"get 2,000 records/s: 50 % slower than Kafka with `flush.messages=1`.",
+		"takes 1,500 records/s of 200 B in small lz4 batches: 1.5 times as fast as Kafka with its defaults.")
+	requireAll(t, d.summary(),
+		"of 8 records of 200 B | 600 records/s, 3.0 times as fast | 1,500 records/s, 1.5 times as fast | 40 % slower |",
+		"| 900 records/s, about as fast |", "on 2001-09-09, at commit abc")
+	requireAll(t, d.tables(), "(Q-lz4-8) | Both flush | 600 records/s | 200 records/s | 3.00 ", "|  | Both cache | 1,500 records/s | 1,000 records/s | 1.50 ",
+		"|  | Only Millrace flushes | 600 records/s | 1,000 records/s | 0.60 ", "(C-full) | Any | 2,000 MB/s | 1,000 MB/s |")
+}
+
+func TestThePageNamesEveryLossAndTheREADMETheWorst(t *testing.T) {
+	d := inventedRun(t)
+	if lines := strings.Count(d.summary(), "\n| ") - 1; lines != len(summaryRows) || strings.Contains(d.summary(), "The worst") {
 		t.Errorf("without a loss the table has %d lines: %s", lines, d.summary())
 	}
-	loads := len(d.byOutcome()[ahead])
-	setSlices(d, "B64-100", sysD2, "rate", 500)
-	setSlices(d, "B1000-4", sysD2, "rate", 100, 100, 100, 100, 1001) // the lowest median, but undecided
-	setSlices(d, "N-full", sysD2, "small_p50", 6000)
-	setSlices(d, "V-bulk8", sysD2, "small_p99", 3000)
-	setSlices(d, "V-bulk8", sysKafka1, "small_p99", 9000)
+	equal, defaults := d.scores()
+	setSlices(d, "B64-100", sysCached, "rate", 500)
+	setSlices(d, "B1000-4", sysCached, "rate", 100, 100, 100, 100, 1001) // the lowest median, but undecided
+	setSlices(d, "N-full", sysCached, "small_p50", 3000)
 	setSlices(d, "V-old4", sysD2, "small_p50", 8000)
+	setSlices(d, "V-old4", sysKafka2, "small_p50", 9000)
 	setSlices(d, "C-calm", sysD2, "rate", 950)
 	setSlices(d, "C-full", sysD2, "rate", 800)
 	setSlices(d, "X-W1", sysD2, "rate", 420) // not against Kafka
-	setSlices(d, "W1", sysD2, "rate", 800, 900, 1100)
-	setSlices(d, "J-lz4", sysD2, "us_per_msg", 1.3)
-	d.row("J-lz4").RepeatedAt, d.row("B64-100").DiskRates = "def", []float64{500}
+	setSlices(d, "J-lz4", sysKafka2, "us_per_msg", 0.25)
+	d.row("B64-100").DiskRates = []float64{500}
 	requireAll(t, d.summary(),
-		fmt.Sprintf("of %d loads, Millrace was ahead of Kafka in %d and behind in 5, and the noise left 2 undecided.", loads, loads-7),
-		fmt.Sprintf("half of Kafka's CPU time in %d loads, and more than Kafka in 1.", loads-1),
-		"of 8 records | 2,000 records/s | 1,000 records/s | 2.0 times as fast | half of Kafka's |",
-		"median latency | 1.00 ms (p99: 3.00 ms), beside 2,000 MB/s | 2.00 ms (p99: 9.00 ms), beside 1,000 MB/s | half of the latency; p99: a third of the latency |",
-		"back-off | 2,000 transactions/s | 1,000 transactions/s | 2.0 times as fast |",
-		"their record | 900 records/s | 1,000 records/s | no clear difference | half of Kafka's |",
-		"10,000 records/s: p99 from producer to consumer | 1.00 ms | 2.00 ms | half of the latency |",
-		"from memory:\n  - Beside V-old4 on a cloud volume: 4.0 times Kafka's median.\n  - Beside N-full: 3.0 times Kafka's median.\n- Kafka sends one range",
-		"#effects):\n  - C-full: Kafka is 1.2 times as fast.\n  - C-calm: Kafka is 1.05 times as fast.\n",
-		"page cache:\n  - B64-100: Kafka is 2.0 times as fast.\n- The cause is not known:\n  - J-lz4: Millrace needs 1.3 times Kafka's CPU time.\n\n",
-		"**One node** durably stores 2,000 records/s in large", "one machine, store 2,000 records/s in large", "on 2001-09-09 at commit abc")
-	d.row("W2").Run = &runRecord{}
-	requireAll(t, d.summary(), fmt.Sprintf("In one run of %d loads", loads-1))
-	requireAll(t, d.section(), "the worst first: V-old4, N-full, B64-100, C-full, C-calm.", "again at commit def: J-lz4.")
-}
-
-func TestRatiosAreSaidInWords(t *testing.T) {
-	for ratio, want := range map[float64]string{0.001: "1 % of", 0.19: "a fifth of", 0.36: "a third of", 0.42: "42 % of", 0.55: "55 % of", 1.27: "1.3 times", 23.4: "23 times"} {
-		if got := shareWords(ratio); got != want {
-			t.Errorf("%g is %q, want %q", ratio, got, want)
-		}
-	}
-	if got := speedWords(0.55); got != "45 % slower" {
-		t.Error(got)
-	}
+		fmt.Sprintf("equal promise, Millrace is ahead in %d of %d comparisons and behind in 4, and the noise leaves 1 undecided.\n", len(equal[ahead])-5, len(equal[ahead]))+
+			`The worst is "B64-100": Kafka is 2.0 times as fast.`,
+		fmt.Sprintf("flushes, Millrace is ahead in %d of %d comparisons and behind in 1, and the noise leaves 0 undecided.\n", len(defaults[ahead])-1, len(defaults[ahead]))+
+			`The worst is "A small application beside V-old4 on a cloud volume": its median latency is 8.00 ms, against 2.00 ms with Kafka.`)
+	requireAll(t, d.section(),
+		"for CPU time:\n  - A small application beside N-full (N-full, both cache): its median latency is 3.00 ms, against 2.00 ms with Kafka.\n",
+		"to the socket:\n  - C-full (C-full): Kafka is 1.2 times as fast.\n  - C-calm (C-calm): Kafka is 1.05 times as fast.\n",
+		"page cache:\n  - B64-100 (B64-100, both cache): Kafka is 2.0 times as fast.\n",
+		"not known:\n  - J-lz4 (J-lz4, both flush): Millrace needs 2.0 times Kafka's CPU time.\n\n**Where only Millrace flushes**",
+		"from memory:\n  - A small application beside V-old4 on a cloud volume (V-old4): its median")
 }
 
 func TestTheREADMELeavesOutALoadWithoutAResult(t *testing.T) {
 	d := inventedRun(t)
-	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool {
-		return r.ID == "C-first-250" || r.ID == heldRow().id || r.ID == "X-W1" || isReplicated(r.Section)
-	})
-	text := d.summary()
-	if requireAll(t, text, "| 20,000 records/s with keys"); strings.Contains(text, "new backlog") || strings.Contains(text, "replicas") {
+	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool { return isReplicated(r.Section) })
+	text := d.headline() + d.summary()
+	if requireAll(t, text, "| 128 tasks", "one node takes"); strings.Contains(text, "replicas") {
 		t.Error(text)
 	}
 }
@@ -115,12 +119,11 @@ func TestTheREADMELeavesOutALoadWithoutAResult(t *testing.T) {
 func TestASinglePairIsNeitherAWinNorALoss(t *testing.T) {
 	for _, p99 := range []float64{1, 1e6} {
 		d := inventedRun(t)
-		row := d.row(steadyID)
 		setSlices(d, steadyID, sysD2, "e2e_p99", p99)
-		for _, s := range row.Systems {
+		for _, s := range d.row(steadyID).Systems {
 			s.Rounds = s.Rounds[:1]
 		}
-		if o, _ := row.outcome(row.system(sysD2), row.system(sysKafka1)); o != "" {
+		if o, _ := d.row(steadyID).matches()[0].outcome(); o != "" {
 			t.Errorf("Millrace is %s", o)
 		}
 	}
@@ -147,10 +150,9 @@ func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := inventedRun(t)
 			spoil(d)
-			requireAll(t, d.summary(), "| did not keep up | not comparable | not comparable |")
-			requireAll(t, d.section(), "(Keys-halfx3) |  | 1.00, 2.00 | no ratio | no ratio |", "*Kafka, not flushing*: did not hold the load.")
-			if slices.Contains(d.byOutcome()[ahead], d.row(id)) {
-				t.Error("the load counts as a win")
+			requireAll(t, d.section(), "|  | Both cache |  | 1.00, 2.00 | no ratio | no ratio |", "*Kafka, not flushing*: did not hold the load.")
+			if _, defaults := d.scores(); slices.ContainsFunc(defaults.all(), func(m match) bool { return m.ID == id }) {
+				t.Error("the load counts")
 			}
 		})
 	}
@@ -159,65 +161,32 @@ func TestNoRatioStandsAgainstAKafkaThatDidNotHoldTheLoad(t *testing.T) {
 func TestALoadThatOnlyKafkaHeldIsALoss(t *testing.T) {
 	d := inventedRun(t)
 	setSlices(d, heldRow().id, sysD2, "rate", 1000)
-	requireAll(t, d.summary(), "consumer | did not keep up | 2.00 ms | not comparable | not comparable |", "- Keys-halfx3: only Kafka kept up.")
+	requireAll(t, d.section(), "(Keys-halfx3, both flush): only Kafka kept up.")
 }
 
-func TestARunOfRecordReplacesTheRemarksAndDropsNoRow(t *testing.T) {
-	root := t.TempDir()
+// emptyPages returns a folder with pages whose generated sections are stale.
+func emptyPages(t *testing.T) (root string) {
+	t.Helper()
+	root, pages := t.TempDir(), map[string]string{}
+	for _, g := range inventedRun(t).sections() {
+		pages[g.file] += "before\n" + g.begin() + "stale\n" + sectionEnd + "after\n"
+	}
 	must.OK(t, os.MkdirAll(filepath.Join(root, filepath.Dir(pictureFile)), 0o755))
-	page := "title\n\n" + remarksBegin + "| In brief (Q-lz4-8) |\n" + remarksEnd + "\n" + sectionBegin + sectionEnd
-	for _, name := range []string{pageFile, readmeFile} {
+	for name, page := range pages {
 		must.OK(t, os.WriteFile(filepath.Join(root, name), []byte(page), 0o644))
 	}
-	without := func(id string, later time.Duration) *comparisonFile {
-		d := inventedRun(t)
-		d.Started, d.Rows = d.Started.Add(later), slices.DeleteFunc(d.Rows, func(r *rowRecord) bool { return r.ID == id })
-		return d
-	}
-	for range 2 {
-		must.OK(t, without("Q-lz4-8", 0).publish(root))
-	}
-	failed := without("", time.Hour)
+	return root
+}
+
+func TestNoRowOfRecordCanBeDropped(t *testing.T) {
+	root, lacking, failed := emptyPages(t), inventedRun(t), inventedRun(t)
+	lacking.Rows = slices.DeleteFunc(lacking.Rows, func(r *rowRecord) bool { return r.ID == "C-live" })
 	failed.row("Disks").Error = "it fell over"
-	for id, d := range map[string]*comparisonFile{"C-calm": without("C-calm", 0), "Q-lz4-8": without("Q-lz4-8", time.Hour), "Disks": failed} {
-		if err := d.publish(root); err == nil || !strings.Contains(err.Error(), "lose the rows "+id+":") {
-			t.Errorf("a run without %s: %v", id, err)
+	for want, d := range map[string]*comparisonFile{"lacks the rows C-live": lacking, "Disks: it fell over": failed} {
+		if err := d.publish(root); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	requireAll(t, string(must.Get(os.ReadFile(filepath.Join(root, pageFile)))), "In brief")
-	must.OK(t, without("", time.Hour).publish(root))
+	must.OK(t, inventedRun(t).publish(root))
 	checkPublished(t, root)
-	requireAll(t, string(must.Get(os.ReadFile(filepath.Join(root, pageFile)))), "title\n\n"+sectionBegin)
-}
-
-func TestTheDefaultPlanHasAllPublishedRows(t *testing.T) {
-	if _, err := inventedRun(t).replaces("../.."); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestARunOfRecordKeepsTheSeldomRowsAndNamesTheirRun(t *testing.T) {
-	root, first, second := t.TempDir(), inventedRun(t), inventedRun(t)
-	must.OK(t, os.MkdirAll(filepath.Join(root, filepath.Dir(pictureFile)), 0o755))
-	for _, name := range []string{pageFile, readmeFile} {
-		must.OK(t, os.WriteFile(filepath.Join(root, name), []byte(sectionBegin+sectionEnd), 0o644))
-	}
-	setSlices(first, "Q-gzip-250", sysD2, "rate", 500)
-	must.OK(t, first.publish(root))
-	usual := must.Get(parsePlan(nil)).chosen
-	second.Commit, second.Kafka, second.Started = "def", "5.0.0", second.Started.Add(time.Hour)
-	second.Rows = slices.DeleteFunc(second.Rows, func(r *rowRecord) bool {
-		return !slices.ContainsFunc(usual, func(w *workload) bool { return w.id == r.ID })
-	})
-	if err := second.publish(root); err == nil || !strings.Contains(err.Error(), "Q-gzip-250") {
-		t.Errorf("a run with another Kafka: %v", err)
-	}
-	second.Kafka = first.Kafka
-	must.OK(t, second.publish(root))
-	checkPublished(t, root)
-	d := must.Get(readComparison(filepath.Join(root, resultFile)))
-	if len(d.Rows) != len(first.Rows) || d.row("W1").Run != nil || d.row("Q-gzip-250").Run.Commit != first.Commit {
-		t.Error(d.section())
-	}
-	requireAll(t, d.summary(), "- Q-gzip-250: Kafka is 2.0 times as fast"+markLater+".")
 }

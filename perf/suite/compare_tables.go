@@ -9,8 +9,8 @@ import (
 
 // sectionIntros has what a reader must know about all rows of a section.
 var sectionIntros = map[string]string{
-	sectionProducers: "The rows B, R100 and W2 send prebuilt batches. The others use a client library.\n\n",
-	sectionRequests:  "The batches are prebuilt, so that no client library limits the rate.\n\n",
+	sectionProducers: "W1 uses a client library, franz-go. The rows B, W2 and P50 send prebuilt batches, and all but W1 and W2 have records of 1 KiB.\n\n",
+	sectionRequests:  "Eight idempotent producers send JSON events of 200 B with keys. The batches are prebuilt, so that no client library limits the rate.\n\n",
 	sectionReplicas: "*One node* is W1 or Q-none-1 measured again, in turn with the cluster and beside its idle nodes, " +
 		"so the figure differs from the one above.\n\n",
 }
@@ -31,11 +31,11 @@ func (d *comparisonFile) tables() string {
 			b.WriteString(replicatedIntro(first))
 			fallthrough
 		case sectionProducers, sectionFarLink, sectionRequests, sectionConsumers, sectionCompaction, sectionTransactions:
-			writeLoads(&b, rows, "| Millrace | Kafka | Ratio | p99, ms: Millrace, Kafka ", (*rowRecord).rateCells)
+			writeLoads(&b, rows, "| Millrace | Kafka | Ratio | p99, ms: Millrace, Kafka ", match.rateCells)
 		case sectionFixed:
-			writeLoads(&b, rows, "| p99 of acknowledgements, ms: Millrace, Kafka | p99 until the consumer, ms | Ratio of the latter ", (*rowRecord).latencyCells)
+			writeLoads(&b, rows, "| p99 of acknowledgements, ms: Millrace, Kafka | p99 until the consumer, ms | Ratio of the latter ", match.latencyCells)
 		case sectionNeighbours:
-			writeLoads(&b, rows, "| Small producer's median, ms: Millrace, Kafka | Ratio | Millrace's flush, ms | Bulk records/s ", (*rowRecord).neighbourCells)
+			writeLoads(&b, rows, "| Small producer's median, ms: Millrace, Kafka | Ratio | Bulk records/s ", match.neighbourCells)
 		case sectionOnDisk, sectionOnVolume, sectionOnFar:
 			writeSharing(&b, rows)
 		case sectionReplicas:
@@ -60,65 +60,44 @@ func (d *comparisonFile) tables() string {
 	return b.String()
 }
 
-// writeLoads writes a line for each load and each system that Millrace is compared with. cells returns the columns of the header. Systems
-// that are not Kafka get a second table.
-func writeLoads(b *strings.Builder, rows []*rowRecord, header string, cells func(row *rowRecord, ours, theirs *systemRecord) []string) {
-	header = "| Load " + header + "| Ratio of CPU time | Written: Millrace, Kafka | Pairs |"
+// writeLoads writes a line for each match of some rows. cells returns the columns of the header.
+func writeLoads(b *strings.Builder, rows []*rowRecord, header string, cells func(match) []string) {
+	header = "| Load | Promise " + header + "| Ratio of CPU time | Written: Millrace, Kafka | Pairs |"
+	writeMatches(b, rows, header, func(m match) []string {
+		counted, _ := m.counted()
+		_, complete := m.calmRounds()
+		return append(cells(m), m.versus(m.ours, m.theirs, "us_per_msg"), m.both(m.ours, m.theirs, "written", 1), fmt.Sprintf("%d of %d", len(counted), complete))
+	})
+}
+
+// writeMatches writes a table whose first columns are the load and the promise. cells returns the others.
+func writeMatches(b *strings.Builder, rows []*rowRecord, header string, cells func(match) []string) {
 	columns := strings.Count(header, "|") - 1
-	header += "\n" + strings.Repeat("|---", columns) + "|\n"
-	var besideKafka, besideOthers string
+	fmt.Fprintf(b, "%s\n%s|\n", header, strings.Repeat("|---", columns))
 	for _, row := range rows {
-		ours := row.ours()
-		others := slices.DeleteFunc(slices.Clone(row.Systems), func(s *systemRecord) bool { return s == ours })
-		if len(others) == 0 {
-			others = append(others, &systemRecord{System: sysKafka1})
+		load := fmt.Sprintf("%s (%s)", row.Title, row.ID)
+		if _, complete := row.calmRounds(); complete == 0 {
+			fmt.Fprintf(b, "| %s | not measured %s|\n", load, strings.Repeat("| ", columns-2))
+			continue
 		}
-		for _, theirs := range others {
-			load, table := fmt.Sprintf("%s (%s)", row.Title, row.ID), &besideKafka
-			if row.caches() {
-				load += ", with write caching"
-			}
-			if single(theirs.System) != sysKafka1 {
-				load += ". Compared with: " + systemName(theirs.System)
-			}
-			if !isKafka(theirs.System) {
-				table = &besideOthers
-			}
-			counted, _ := row.counted()
-			_, complete := row.calmRounds()
-			if complete == 0 {
-				*table += fmt.Sprintf("| %s | not measured %s|\n", load, strings.Repeat("| ", columns-2))
-				continue
-			}
-			*table += fmt.Sprintf("| %s | %s | %s | %s | %d of %d |\n", load, strings.Join(cells(row, ours, theirs), " | "),
-				row.versus(ours, theirs, "us_per_msg"), row.both(ours, theirs, "written", 1), len(counted), complete)
+		for _, m := range row.matches() {
+			fmt.Fprintf(b, "| %s | %s | %s |\n", load, m.label(), strings.Join(cells(m), " | "))
+			load = ""
 		}
 	}
-	var tables []string
-	if besideKafka != "" {
-		tables = append(tables, header+besideKafka)
-	}
-	if besideOthers != "" {
-		tables = append(tables, strings.ReplaceAll(header, "Kafka", "the other")+besideOthers)
-	}
-	b.WriteString(strings.Join(tables, "\n"))
 }
 
-func (row *rowRecord) rateCells(ours, theirs *systemRecord) []string {
-	return []string{row.rate(ours), row.rate(theirs), row.versus(ours, theirs, "rate"), row.both(ours, theirs, "p99", 1e3)}
+func (m match) rateCells() []string {
+	return []string{m.rate(m.ours), m.rate(m.theirs), m.versus(m.ours, m.theirs, "rate"), m.both(m.ours, m.theirs, "p99", 1e3)}
 }
 
-func (row *rowRecord) latencyCells(ours, theirs *systemRecord) []string {
-	return []string{row.both(ours, theirs, "p99", 1e3), row.both(ours, theirs, "e2e_p99", 1e3), row.versus(ours, theirs, "e2e_p99")}
+func (m match) latencyCells() []string {
+	return []string{m.both(m.ours, m.theirs, "p99", 1e3), m.both(m.ours, m.theirs, "e2e_p99", 1e3), m.versus(m.ours, m.theirs, "e2e_p99")}
 }
 
-func (row *rowRecord) neighbourCells(ours, theirs *systemRecord) []string {
+func (m match) neighbourCells() []string {
 	const p50 = figureSmall + "p50"
-	flush := "not known" // the broker times only small commits
-	if v := middle(row.values(ours, "flush_us")); v > 0 {
-		flush = digits(v / 1e3)
-	}
-	return []string{row.both(ours, theirs, p50, 1e3), row.versus(ours, theirs, p50), flush, row.both(ours, theirs, "rate", 1)}
+	return []string{m.both(m.ours, m.theirs, p50, 1e3), m.versus(m.ours, m.theirs, p50), m.both(m.ours, m.theirs, "rate", 1)}
 }
 
 // writeReplicas writes a line for each load and each system that the first cluster is compared with.
@@ -126,7 +105,7 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 	b.WriteString("| Load | Three nodes | Compared with | Ratio | Ratio of CPU time |\n|---|---|---|---|---|\n")
 	for _, row := range rows {
 		if len(row.Systems) < 2 {
-			fmt.Fprintf(b, "| %s (%s) | %s | | | |\n", row.Title, row.ID, cmp.Or(row.rate(row.ours()), "not measured"))
+			fmt.Fprintf(b, "| %s (%s) | %s | | | |\n", row.Title, row.ID, cmp.Or(row.rate(row.millrace()), "not measured"))
 			continue
 		}
 		ours := row.Systems[0]
@@ -141,22 +120,19 @@ func writeReplicas(b *strings.Builder, rows []*rowRecord) {
 
 // writeDiskShares writes a section with the loads that the disk may limit, if there are any.
 func writeDiskShares(b *strings.Builder, rows []*rowRecord) {
-	header := "## The share of the disk's rate\n\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n" +
-		"The disk's own rate is measured before and after a row. It varies, so a share can exceed 1. Three replicas have a third of it each.\n\n" +
-		"| Load | The disk itself, MB/s | Stored, MB/s: Millrace, Kafka | Share of the disk's rate | Ratio |\n|---|---|---|---|---|\n"
-	for _, row := range rows {
-		ours, theirs, disk := row.ours(), row.system(sysKafka1), middle(row.DiskRates)
-		if disk == 0 {
-			continue
+	rows = slices.DeleteFunc(slices.Clone(rows), func(row *rowRecord) bool { return middle(row.DiskRates) == 0 })
+	if len(rows) == 0 {
+		return
+	}
+	b.WriteString("## The share of the disk's rate\n\nThe disk may limit these loads. Here the time until a broker's bytes are on the disk counts too, and the bytes are those of batches.\n" +
+		"The disk's own rate is measured before and after a row. It varies, so a share can exceed 1. Three replicas have a third of it each.\n\n")
+	writeMatches(b, rows, "| Load | Promise | The disk itself, MB/s | Stored, MB/s: Millrace, Kafka | Share of the disk's rate | Ratio |", func(m match) []string {
+		disk, replicas := middle(m.DiskRates), float64(max(1, m.ours.medians().Brokers)) // they share the disk
+		return []string{
+			digits(disk), m.both(m.ours, m.theirs, figureStored, 1), m.both(m.ours, m.theirs, figureStored, disk/replicas), m.versus(m.ours, m.theirs, figureStored),
 		}
-		replicas := float64(max(1, ours.medians().Brokers)) // they share the disk
-		fmt.Fprintf(b, "%s| %s | %s | %s | %s | %s |\n", header, row.ID, digits(disk), row.both(ours, theirs, figureStored, 1),
-			row.both(ours, theirs, figureStored, disk/replicas), row.versus(ours, theirs, figureStored))
-		header = ""
-	}
-	if header == "" {
-		b.WriteString("\n")
-	}
+	})
+	b.WriteString("\n")
 }
 
 // rate returns the rate of a system in the unit of the row. Transactions have one record each.
@@ -193,17 +169,11 @@ func (row *rowRecord) held(s *systemRecord) bool {
 	if slices.ContainsFunc(s.Rounds, func(r *result) bool { return r.get("failed") > 0 || slices.Contains(r.Marks, markUnsustained) }) {
 		return false
 	}
-	offered := row.Offered
-	for _, o := range row.Systems {
-		if row.Offered == 0 && row.Section == sectionFixed { // older result files lack the rate
-			offered = max(offered, middle(row.values(o, "rate")))
-		}
-	}
-	return middle(row.values(s, "rate")) >= heldShare*offered
+	return middle(row.values(s, "rate")) >= heldShare*row.Offered
 }
 
 // measured reports whether a row exists and has Millrace's rate.
-func (row *rowRecord) measured() bool { return row != nil && row.rate(row.ours()) != "" }
+func (row *rowRecord) measured() bool { return row != nil && row.rate(row.millrace()) != "" }
 
 // both returns a figure of two systems, divided by scale. It is "" if neither has the figure.
 func (row *rowRecord) both(ours, theirs *systemRecord, figure string, scale float64) string {

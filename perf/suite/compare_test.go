@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"math"
 	"os"
 	"path/filepath"
@@ -69,7 +68,7 @@ func TestThePageCacheDoesNotHideASlowDisk(t *testing.T) {
 		ID: "Q", Section: sectionRequests, Unit: unitRecords, DiskRates: []float64{450, 550},
 		Systems: []*systemRecord{system(sysD2, 400, 0), system(sysKafka1, 800, 3*time.Second)},
 	}}}
-	for _, want := range []string{"| 400 records/s | 800 records/s | 0.50 |", "| Q | 500 | 400, 320 | 0.80, 0.64 | 1.25 |"} {
+	for _, want := range []string{"| 400 records/s | 800 records/s | 0.50 |", "(Q) | Only Millrace flushes | 500 | 400, 320 | 0.80, 0.64 | 1.25 |"} {
 		if !strings.Contains(d.tables(), want) {
 			t.Errorf("%q is not in %s", want, d.tables())
 		}
@@ -87,7 +86,7 @@ func TestNeighboursAndReplicasAreComparedWithTheirPartners(t *testing.T) {
 		{Section: sectionReplicas, Unit: unitRecords, Systems: []*systemRecord{system(sysD2x3+peerTLSSuffix, 100, 3), system(sysD2x3, 125, 2)}},
 	}}
 	for _, want := range []string{
-		"only headers | 6.00, 2.00 | 3.00 | 0.50 | 100, 200 |", "| One node: 250 records/s | 0.40 | 4.00 |", "| Without TLS: 125 records/s | 0.80 | 1.50 |",
+		"only headers | 6.00, 2.00 | 3.00 | 100, 200 |", "| One node: 250 records/s | 0.40 | 4.00 |", "| Without TLS: 125 records/s | 0.80 | 1.50 |",
 	} {
 		if !strings.Contains(d.tables(), want) {
 			t.Errorf("%q is not in %s", want, d.tables())
@@ -153,8 +152,8 @@ func TestTheWholeComparisonFitsItsBudget(t *testing.T) {
 	if needs := p.needs(0, len(p.chosen)); needs > p.budget*9/10 || p.command != "perf/compare.sh KAFKA_HOME" {
 		t.Errorf("%s needs %v of %v", p.command, needs, p.budget)
 	}
-	if all := must.Get(parsePlan([]string{"--all"})); all.needs(0, len(all.chosen)) > all.budget*9/10 || len(all.chosen) != len(p.chosen)+len(seldomRows) {
-		t.Errorf("--all has %d rows, which need %v of %v", len(all.chosen), all.needs(0, len(all.chosen)), all.budget)
+	if len(p.chosen) != len(recordRows) || p.budget > 2*time.Hour {
+		t.Errorf("%d of %d rows of record run, in %v", len(p.chosen), len(recordRows), p.budget)
 	}
 	if !slices.IsSortedFunc(p.chosen, func(a, b *workload) int { return int(a.setup - b.setup) }) {
 		t.Error("the order of the rows would start a process twice")
@@ -166,20 +165,22 @@ func TestTheWholeComparisonFitsItsBudget(t *testing.T) {
 
 func TestFlagsChooseRowsAndSystems(t *testing.T) {
 	for args, want := range map[string]string{
-		"--rows B16-100,T1":                                     "B16-100 D2 K1; T1 D2 K1 K0",
+		"--rows B16-100,T1":                                     "B16-100 D2 cached K1 K2; T1 D2 K1",
 		"--rows B16-100,T1 --systems D2,K2":                     "B16-100 D2 K2; T1 D2",
 		"--rows Disks,Mirror-switch":                            "Mirror-switch D2 K1; Disks D2",
-		"--cluster --rows B* --other old":                       "B16-100x3 D2x3 K1x3 otherx3",
+		"--cluster --rows B* --other old":                       "B16-100x3 D2x3 cachedx3 K1x3 K2x3 otherx3",
 		"--rows W10 --systems D2,D2+log":                        "W10 D2 D2+log",
 		"--rows W1x3 --systems K2,other --other older":          "W1x3 K2x3 otherx3",
-		"--rows N-full,X-W1,X-tls":                              "N-full D2 K1 D2+header; X-W1 D2x3 D2 null+waitx3; X-tls D2x3+tls D2x3",
+		"--rows N-zstd,X-W1,X-tls":                              "N-zstd D2 cached K1 K2 D2+header; X-W1 D2x3 D2 null+waitx3; X-tls D2x3+tls D2x3",
 		"--rows W1,Keys,X-W1 --systems D2,null+wait":            "W1 D2 null+wait; Keys D2; X-W1 D2x3 null+waitx3",
 		"--rows X-tls --systems D2,other --other old":           "X-tls D2x3+tls otherx3+tls",
-		"--rows V-compact,V-verify,V-bulkx3,D-old1 --other old": "D-old1 D2 K1 other; V-compact D2 other; V-verify D2 other; V-bulkx3 D2x3 otherx3",
+		"--rows V-compact,V-verify,V-bulkx3,D-old1 --other old": "D-old1 D2 cached K1 K2 other; V-compact D2 other; V-verify D2 other; V-bulkx3 D2x3 otherx3",
 		"--rows V-compact,V-verify,V-bulkx3 --systems D2,K1":    "V-compact D2 K1; V-verify D2; V-bulkx3 D2x3 K1x3",
 		"--rows W1,V-W1x3,V-far-old1 --systems cached,K1":       "W1 cached K1; V-W1x3 cachedx3 K1x3; V-far-old1 cached K1",
-		"--rows W99":      "no row is called W99",
-		"--systems other": "the system other needs --other",
+		"--rows C-live,B1000-long":                              "B1000-long D2 cached K1; C-live D2 K1",
+		"--rows W1 --publish":                                   "--publish needs all rows of record, with all their systems",
+		"--rows W99":                                            "no row is called W99",
+		"--systems other":                                       "the system other needs --other",
 	} {
 		var got []string
 		if p, err := parsePlan(strings.Fields(args)); err != nil {
@@ -232,7 +233,7 @@ func inventedComparison() *comparisonFile {
 		return &rowRecord{ID: id, Title: title, Section: sectionProducers, Unit: unitRecords, Systems: systems}
 	}
 	steady, late := load(steadyID, "Slow & steady", system(sysD2, 10), system(sysKafka1, 10)), load("C", "Late")
-	steady.Section, late.Error = sectionFixed, "the time budget was used up"
+	steady.Section, late.Error = sectionFixed, "it fell over"
 	return &comparisonFile{Kafka: "4.0.0", Command: "compare", Machine: &machineFacts{}, Rows: []*rowRecord{
 		load("W1", "Small", system(sysD2, 1000, 1200, 900), system(sysKafka1, 2000, 1500, 9000), system(sysKafka2, 500, 600, 450)),
 		load("B", "Lossy", lost), steady, late,
@@ -241,24 +242,21 @@ func inventedComparison() *comparisonFile {
 }
 
 func TestThePageShowsLossesLikeWins(t *testing.T) {
-	root, d, stale := t.TempDir(), inventedComparison(), []byte("before\n"+sectionBegin+"stale\n"+sectionEnd+"after\n")
-	if err := errors.Join(os.MkdirAll(filepath.Join(root, filepath.Dir(pictureFile)), 0o755),
-		os.WriteFile(filepath.Join(root, pageFile), stale, 0o644), os.WriteFile(filepath.Join(root, readmeFile), stale, 0o644), d.publish(root)); err != nil {
-		t.Fatal(err)
-	}
+	root, d := emptyPages(t), inventedComparison()
+	must.OK(t, d.writePages(root))
 	checkPublished(t, root)
 	page, _ := os.ReadFile(filepath.Join(root, pageFile))
 	for _, want := range []string{
-		"before\n" + sectionBegin, sectionEnd + "after\n",
-		"| Small (W1) | 1,000 records/s | 2,000 records/s | 0.50 (0.10 to 0.80) | 2.50, 2.50 | undecided (1.00 to 1.00) | 1.10, 1.10 | 3 of 3 |",
-		"Compared with: Kafka, flushing | 1,000 records/s | 500 records/s | 2.00 (2.00 to 2.00) |", "reached its cap",
+		"before\n" + d.sections()[0].begin(), sectionEnd + "after\n",
+		"|  | Only Millrace flushes | 1,000 records/s | 2,000 records/s | 0.50 (0.10 to 0.80) | 2.50, 2.50 | undecided (1.00 to 1.00) | 1.10, 1.10 | 3 of 3 |",
+		"| Small (W1) | Both flush | 1,000 records/s | 500 records/s | 2.00 (2.00 to 2.00) |", "reached its cap",
 		"VOID: a record is missing", "| Late (C) | not measured |", "| A start (E) | 20.0 ms | another: 10.0 | undecided (0.50 to 3.00) |",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%q is not in %s", want, page)
 		}
 	}
-	if want := "their record | 1,000 records/s | 2,000 records/s | 50 % slower | no clear difference |"; !strings.Contains(d.summary(), want) {
+	if want := "256 B | 1,000 records/s, 2.0 times as fast | not measured | 50 % slower |"; !strings.Contains(d.summary(), want) {
 		t.Errorf("%q is not in %s", want, d.summary())
 	}
 	if picture := d.picture(); strings.Contains(string(page), "7,780") || !strings.Contains(picture, "Slow &amp; steady") || !strings.Contains(picture, ">2.50<") {
@@ -269,22 +267,29 @@ func TestThePageShowsLossesLikeWins(t *testing.T) {
 	}
 }
 
-func TestARepetitionReplacesOnlyFailedAndDisturbedRows(t *testing.T) {
-	first, file := inventedComparison(), filepath.Join(t.TempDir(), "first.json")
-	first.Rows[0].Systems[1].Rounds[0].set("steal", 2*stolenMax)
-	first.Rows[3].ID = "W2"
-	if err := first.write(file); err != nil {
-		t.Fatal(err)
+func TestAResumedRunMeasuresOnlyMissingFailedAndDisturbedRows(t *testing.T) {
+	first, file := inventedRun(t), filepath.Join(t.TempDir(), "first.json")
+	whole := slices.Clone(first.Rows)
+	first.row("W1").Systems[1].Rounds[0].set("steal", 2*stolenMax)
+	first.row("W2").Error = "it fell over"
+	first.row("P50").Systems[0].Void = "a record is missing"
+	first.Rows = slices.DeleteFunc(first.Rows, func(r *rowRecord) bool { return r.ID == "C-live" })
+	must.OK(t, first.write(file))
+	p, again := must.Get(parsePlan([]string{"--resume", file})), inventedRun(t)
+	if !slices.Equal(p.rows, []string{"W1", "W2", "P50", "C-live"}) {
+		t.Fatal(p.rows)
 	}
-	p, err := parsePlan([]string{"--repeat", file})
-	if err != nil || !slices.Equal(p.rows, []string{"W1", "W2"}) {
-		t.Fatalf("%v, %+v", err, p)
-	}
-	again := &comparisonFile{Commit: "later", Rows: []*rowRecord{{ID: "W2", Section: sectionProducers}}}
-	if all := again.over(p.earlier); len(all.Rows) != len(first.Rows) || all.row("W2").Error != "" || !strings.Contains(all.section(), "at commit later: W2.") {
+	again.Commit, again.Rows = "later", slices.DeleteFunc(again.Rows, func(r *rowRecord) bool { return !slices.Contains(p.rows, r.ID) })
+	all := again.over(p.earlier)
+	if !slices.EqualFunc(all.Rows, whole, func(a, b *rowRecord) bool { return a.ID == b.ID }) || all.failure() != nil {
 		t.Error(all.section())
 	}
-	if _, err := parsePlan([]string{"--repeat", file, "--rows", steadyID}); err == nil {
+	requireAll(t, all.section(), "commit abc, ", "resumed at commit later for rows that were missing, had failed or were disturbed: W1, W2, P50, C-live.")
+	must.OK(t, again.continues(p.earlier))
+	if again.Kafka = "5.0.0"; again.continues(p.earlier) == nil {
+		t.Error("a run can be resumed with another Kafka")
+	}
+	if _, err := parsePlan([]string{"--resume", file, "--rows", steadyID}); err == nil {
 		t.Error("a row can be repeated for its result")
 	}
 }
@@ -298,16 +303,13 @@ func checkPublished(t *testing.T, root string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, want := map[string]string{}, d.sections()
-	for name := range want {
-		page, _ := os.ReadFile(filepath.Join(root, name)) // a missing file has no section
-		_, got[name], _, _ = cutBetween(string(page), sectionBegin, sectionEnd)
-	}
-	picture, _ := os.ReadFile(filepath.Join(root, pictureFile))
-	got[pictureFile], want[pictureFile] = string(picture), d.picture()
-	for name := range want {
-		if got[name] != want[name] {
-			t.Errorf("%s is not what %s gives: run `go run ./perf/suite page`", name, resultFile)
+	const stale = "%s is not what " + resultFile + " gives: run `go run ./perf/suite page`"
+	for _, g := range d.sections() {
+		if _, got, _, _ := cutBetween(string(must.Get(os.ReadFile(filepath.Join(root, g.file)))), g.begin(), sectionEnd); got != g.text {
+			t.Errorf(stale, "the "+g.name+" in "+g.file)
 		}
+	}
+	if string(must.Get(os.ReadFile(filepath.Join(root, pictureFile)))) != d.picture() {
+		t.Errorf(stale, pictureFile)
 	}
 }

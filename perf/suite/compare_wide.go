@@ -15,7 +15,7 @@ func wideRow() *workload {
 	row := func(id string, partitions int) *workload {
 		title := "One consumer of " + grouped(float64(partitions)) + " partitions, 2,000 records/s"
 		r := benchRow(id, title, partitions, "-m", "end-to-end", "--rate", "2000")
-		r.section, r.run, r.unflushed, r.rounds, r.window, r.overhead = sectionConsumers, loadWide, true, calmMin, 3*time.Second, 6*time.Second
+		r.section, r.run, r.reads, r.rounds, r.window, r.overhead = sectionConsumers, loadWide, true, calmMin, 3*time.Second, 6*time.Second
 		return r
 	}
 	wide := row("C-wide", 5000)

@@ -10,7 +10,7 @@ import (
 	"millrace/internal/testkit/process"
 )
 
-// cachingSettings make a broker of the system cached. As the default of all topics, they also cover those that a load generator creates.
+// cachingSettings make a broker of the profile's system cached. As the default of all topics, they also cover those that a load generator creates.
 const cachingSettings = "log.write.caching=true\n"
 
 // prepareMillrace writes the configuration and sets the command of each node.

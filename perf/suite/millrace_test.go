@@ -21,18 +21,3 @@ func TestOnlyTheSystemCachedHasWriteCaching(t *testing.T) {
 		}
 	}
 }
-
-func TestARunWithWriteCachingSaysSoAndIsNotPublished(t *testing.T) {
-	d := must.Get(readComparison(filepath.Join("..", "..", resultFile)))
-	for _, row := range d.Rows {
-		if row.ID == "V-W1x3" {
-			row.system(sysD2).System = sysCachedx3
-			if rate := row.rate(row.ours()); rate == "" || !strings.Contains(d.tables(), "(V-W1x3), with write caching | "+rate) {
-				t.Errorf("the tables lack the rate %q:\n%s", rate, d.tables())
-			}
-		}
-	}
-	if err := d.publish(t.TempDir()); err == nil || !strings.Contains(err.Error(), "write caching") {
-		t.Errorf("publishing returned %v", err)
-	}
-}

@@ -55,11 +55,11 @@ type workload struct {
 	companion     *workload                                      // load of a second topic, which the runner uses too
 	fresh         bool                                           // each trial has a new topic
 	overhead      time.Duration                                  // time that a trial takes beside its load
-	optional      bool                                           // the row runs only if --rows names it
 	diskBound     bool                                           // the disk may be the limit
 	counted       bool                                           // the load generator does not read records back, so the topic is read before it is deleted
 	deleting      bool                                           // retention deletes records, so they cannot be read back
 	unflushed     bool                                           // Kafka runs only without flushes
+	reads         bool                                           // the row measures work on stored records, so what an acknowledgement promises does not matter
 	long          bool                                           // the row has one round of --long
 	cases         func(ctx context.Context, c *comparison) error // in place of run
 	takes         time.Duration                                  // estimate for cases
