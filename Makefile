@@ -111,7 +111,7 @@ nightly: ## Run the whole grid of modelled disks, the fuzz tests, and new seeds 
 	@DURATION='$(DURATION)' $(STEPS) '$(filter-out $(SKIP),grids nightly-fuzz nightly-seeds)'
 
 release-check: ## Run what is too slow for CI and has not passed at this commit. This takes hours, and as root it installs and removes the deb.
-	@$(STEPS) --remember '$(subst ',,$(foreach v,$(RELEASE_KNOBS),$(v)=$($(v))))' '$(filter-out $(SKIP),$(RELEASE_STEPS))'
+	@$(STEPS) --release '$(subst ',,$(foreach v,$(RELEASE_KNOBS),$(v)=$($(v))))' '$(filter-out $(SKIP),$(RELEASE_STEPS))'
 
 ##@ Lint and generate
 

@@ -3,17 +3,17 @@
 # The second list runs meanwhile at the lowest priority, on the CPU time that the first one leaves while it waits. Its targets
 # may only compile. The output of each target is kept in bin/logs.
 #
-# steps.sh --remember OPTIONS 'TARGET...' leaves out the targets that have passed at this commit with the same OPTIONS, a text.
-# A pass counts only if the tree had no changes and the target skipped nothing.
+# steps.sh --release OPTIONS 'TARGET...' fails a target that skips a part for a reason that .ci/allowed-skips lacks, such as a missing
+# program. It leaves out the targets that have passed at this commit with the same OPTIONS, a text, while the tree had no changes.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
 
 # clean_commit prints the commit, or nothing if the tree differs from it.
 clean_commit() { [ -n "$(git status --porcelain 2>&1)" ] || git rev-parse HEAD; }
 
-passed=
-if [ "$1" = --remember ]; then
-  commit=$(clean_commit)
+release='' passed=''
+if [ "$1" = --release ]; then
+  release=1 commit=$(clean_commit)
   if [ -n "$commit" ]; then
     passed=bin/passed/$commit-$(sha256sum <<<"$2" | cut -c1-8)
   else
@@ -46,9 +46,10 @@ step() {
   fi
   echo "== make $target"
   "$@" "${MAKE:-make}" --no-print-directory "$target" 2>&1 | tee "$logs/$target.log" || result=FAILED
+  [ -z "$release" ] || bash tools/dev/unexpected-skips.sh .ci/allowed-skips "$logs/$target.log" || result=FAILED
   took=$((SECONDS - began))
   printf '%-7s %6s  make %s%s\n' "$result" "$(duration $took)" "$target" "$(bash tools/dev/budget.sh "$target" $took)" >"$logs/$target.result"
-  if [ -n "$passed" ] && [ $result = ok ] && [ "$(clean_commit)" = "$commit" ] && ! grep -q SKIPPED "$logs/$target.log"; then
+  if [ -n "$passed" ] && [ $result = ok ] && [ "$(clean_commit)" = "$commit" ]; then
     mkdir -p "$passed" && cp "$logs/$target".{log,result} "$passed"
   fi
 }

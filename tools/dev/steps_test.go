@@ -10,24 +10,26 @@ import (
 	"millrace/internal/testkit/must"
 )
 
-// stepsMakefile has a target that passes, one that fails and one that skips a part. Each notes that it has run.
+// stepsMakefile has a target that passes with an allowed skip, one that fails and one that lacks a permission. Each notes that it has run.
 const stepsMakefile = `pass:
-	@echo pass >>bin/ran
+	@echo pass >>bin/ran; echo "SKIPPED: this kernel is old"
 fail:
 	@echo fail >>bin/ran; false
 skip:
 	@echo skip >>bin/ran; echo "SKIPPED: no root"
 `
 
-func TestOnlyWholePassesAtTheSameCommitAreRemembered(t *testing.T) {
+func TestAReleaseStepFailsIfItSkipsAndIsRememberedIfItPasses(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("SKIPPED: git is not installed")
 	}
 	dir := t.TempDir()
 	must.OK(t, os.MkdirAll(filepath.Join(dir, "tools/dev"), 0o755))
+	must.OK(t, os.Mkdir(filepath.Join(dir, ".ci"), 0o755))
 	for name, text := range map[string]string{
 		"Makefile": stepsMakefile, ".gitignore": "bin\n", "tools/dev/budgets.txt": "pass 60:00\n",
 		"tools/dev/steps.sh": string(must.Get(os.ReadFile("steps.sh"))), "tools/dev/budget.sh": string(must.Get(os.ReadFile("budget.sh"))),
+		"tools/dev/unexpected-skips.sh": string(must.Get(os.ReadFile("unexpected-skips.sh"))), ".ci/allowed-skips": "this kernel\n",
 	} {
 		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
@@ -50,9 +52,9 @@ func TestOnlyWholePassesAtTheSameCommitAreRemembered(t *testing.T) {
 		if out, err := shell("rm -f bin/ran && " + run.before); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		out, err := shell("bash tools/dev/steps.sh --remember " + run.options + " 'pass fail skip'")
+		out, err := shell("bash tools/dev/steps.sh --release " + run.options + " 'pass fail skip'")
 		ran := strings.Join(strings.Fields(string(must.Get(os.ReadFile(filepath.Join(dir, "bin/ran"))))), " ")
-		if ran != run.want || err == nil || !strings.Contains(out, "FAILED: 1 of 3 steps") || !strings.Contains(out, "make pass (budget 60:00)") {
+		if ran != run.want || err == nil || !strings.Contains(out, "FAILED: 2 of 3 steps") || !strings.Contains(out, "make pass (budget 60:00)") {
 			t.Fatalf("after %q with the options %s, %q ran and not %q; %v:\n%s", run.before, run.options, ran, run.want, err, out)
 		}
 	}

@@ -94,7 +94,7 @@ var disks = []Fault{
 }
 
 // Catalog returns the faults that c supports, and a line for each group of faults that it does not support.
-// A reason begins with SKIPPED only if the machine lacks something, because the release check then does not count the run.
+// A reason begins with SKIPPED only if the machine lacks something, because the release check then fails the run.
 func Catalog(c *cluster.Cluster) (faults []Fault, skipped []string) {
 	for _, f := range processes {
 		if len(c.Nodes) > 1 || f.Name == "kill" || f.Name == "kill twice" || f.Name == "pause" || f.Name == "restart" {
