@@ -23,7 +23,6 @@ import (
 // Invariants:
 //   - Those of the puncher hold (kept_punch.go).
 //   - A block with live bytes is written only as part of a rewrite (kept_rewrite.go), so a power cut harms no batch.
-//   - It writes directly, so the pages that a socket has got from sendfile stay as they were.
 
 const (
 	// While the WALs take scrubBusyRate bytes a second, the scrubber works for 1/scrubShare of the time.

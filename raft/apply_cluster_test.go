@@ -155,8 +155,8 @@ func TestWipedNodeComesBackUnderANewReplicaOnly(t *testing.T) {
 	}
 }
 
-// cluster.md, Controller: "After an unclean stop with another boot id the broker leaves ISR and ELR of all D1 topics
-// and of partitions found damaged; none left = offline".
+// After an unclean stop with another boot id, a broker leaves the ISR and the ELR of the topics that acknowledge unflushed records, and
+// of the partitions that were found damaged. A partition without any such replica left is offline.
 func TestPowerCutEndsTrustInUnflushedTopics(t *testing.T) {
 	w := newCluster(t, 2)
 	w.create("d1", 1, []int32{1, 2})

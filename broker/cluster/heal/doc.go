@@ -13,7 +13,7 @@
 // # Threads
 //
 // Run has one goroutine that confirms suspicions, one for leaderships and the file, and two for each data directory: one heals,
-// and one makes the background check. A simulation calls Step instead. Suspect, Shuns, the methods of Reads and all reports do not block.
+// and one makes the background check. A simulation calls Step instead. Suspect, Shuns and all reports do not block.
 //
 // Healer.mu and suspicions.mu are never held together, and never during a call that blocks or takes a lock of the engine.
 package heal

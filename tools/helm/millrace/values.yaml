@@ -91,8 +91,8 @@ podMonitor:
 # The user and group that the nodes run as, and the group of their volumes. auto: the platform assigns them, as OpenShift does.
 userId: 65532
 
-# The default profile of container runtimes refuses io_uring; the broker then writes with worker threads, which costs
-# latency. {type: Unconfined}, or a profile of your own with io_uring_setup, io_uring_enter and io_uring_register, gives full speed.
+# The default profile of container runtimes refuses io_uring. The broker then uses worker threads, which costs some latency but no bulk
+# rate. {type: Unconfined} allows io_uring, and so does a profile of your own with io_uring_setup, io_uring_enter and io_uring_register.
 seccompProfile: {type: RuntimeDefault}
 
 # Further variables, volumes and mounts of the nodes, as Kubernetes writes them.

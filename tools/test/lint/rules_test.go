@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"millrace/internal/testkit/must"
 )
 
 var (
@@ -69,6 +71,23 @@ func TestEverySwitchThatARuleNamesIsThere(t *testing.T) {
 	for _, m := range matches(t, namedSwitch, manual(t)["docs/internals/replication-rules.md"]) {
 		if !namedTest.MatchString(m[0]) && !slices.Contains(switches, m[1]) {
 			t.Errorf("package disabledrules has no switch %s", m[1])
+		}
+	}
+}
+
+// The other pages of the internals name tests too, without their packages.
+func TestEveryTestThatTheInternalsNameIsThere(t *testing.T) {
+	declared := map[string]bool{}
+	for _, f := range goFiles(t) {
+		for _, m := range declaredTest.FindAllStringSubmatch(f.text, -1) {
+			declared[m[1]] = true
+		}
+	}
+	for _, page := range must.Get(filepath.Glob(filepath.Join(root, "docs/internals/*.md"))) {
+		for _, m := range namedTest.FindAllStringSubmatch(string(must.Get(os.ReadFile(page))), -1) {
+			if !declared[m[2]] {
+				t.Errorf("%s names %s, which does not exist", filepath.Base(page), m[2])
+			}
 		}
 	}
 }
