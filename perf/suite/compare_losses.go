@@ -20,6 +20,10 @@ var lossCauses = []lossCause{
 		func(m match) bool { return m.promise == onlyWeFlush && m.timesSmallApplication() && m.isBehind() },
 	},
 	{
+		"Millrace makes [bulk producers yield](docs/tuning.md#bulk-beside-small-producers) to the small application, and Kafka's rate includes what waits in the page cache",
+		func(m match) bool { return !m.isBehind() && m.slowsNeighbour() },
+	},
+	{
 		"The neighbour gets a higher rate from Millrace, and so keeps both cores busy. The small application and its client then wait for CPU time",
 		func(m match) bool {
 			return m.Section == sectionNeighbours && m.isBehind() && m.ratio(m.ours, m.theirs, "rate").median > 1
@@ -49,6 +53,12 @@ func (m match) isBehind() bool {
 	return o == behind
 }
 
+// slowsNeighbour reports whether the neighbour of a small application clearly gets a lower rate from Millrace.
+func (m match) slowsNeighbour() bool {
+	r := m.ratio(m.ours, m.theirs, "mb")
+	return m.timesSmallApplication() && r.pairs > 1 && !r.undecided() && r.median < 1
+}
+
 // whereKafkaIsBetter returns the section of the page that names every loss.
 func (d *comparisonFile) whereKafkaIsBetter() string {
 	equal, defaults := d.scores()
@@ -56,11 +66,11 @@ func (d *comparisonFile) whereKafkaIsBetter() string {
 		equal, equal.losses(), defaults, defaults.losses())
 }
 
-// losses returns a list of the losses by their causes, or "". The worst comes first, and those of CPU time alone come last.
+// losses returns a list of the losses by their causes, or "". The worst comes first, and those in a figure that does not decide come last.
 func (s score) losses() (text string) {
 	lists := make([]string, len(lossCauses))
 	for _, m := range s.all() {
-		if m.isBehind() || m.cpuShare() > 1 {
+		if m.isBehind() || m.slowsNeighbour() || m.cpuShare() > 1 {
 			name := m.ID
 			if m.promise == bothFlush || m.promise == bothCache {
 				name += ", " + lowerFirst(m.label())
@@ -92,12 +102,14 @@ func (row *rowRecord) load() string {
 	}[row.Section]
 }
 
-// loss says by how much Millrace is behind Kafka, or else needs more CPU time.
+// loss says by how much Millrace is behind Kafka, or else in which other figure it is worse.
 func (m match) loss() string {
 	figure, latency := m.deciding()
 	_, gain := m.outcome()
 	millis := func(s *systemRecord) string { return digits(middle(m.values(s, figure))/1e3) + " ms" }
 	switch {
+	case !m.isBehind() && m.slowsNeighbour():
+		return fmt.Sprintf("the neighbour gets %s, against %s with Kafka", m.rate(m.ours), m.rate(m.theirs))
 	case !m.isBehind():
 		return fmt.Sprintf("Millrace needs %s Kafka's CPU time", timesWords(m.cpuShare()))
 	case !m.held(m.ours):

@@ -213,7 +213,7 @@ func steadyRow() *workload {
 	r := benchRow(steadyID, "30,000 records of 1 KiB a second without a pause, while retention deletes", 16,
 		"-m", "end-to-end", "--rate", "30000", "--linger", "1", "--idempotent")
 	r.section, r.size, r.long, r.deleting = sectionFixed, recordLarge, true, true
-	r.settings = map[string]string{"segment.bytes": strconv.Itoa(64 << 20), "retention.bytes": strconv.Itoa(192 << 20)}
+	r.settings = map[string]string{"segment.bytes": strconv.Itoa(16 << 20), "retention.bytes": strconv.Itoa(32 << 20)} // full after a third of a minute
 	return r
 }
 

@@ -89,6 +89,7 @@ func TestThePageNamesEveryLossAndTheREADMETheWorst(t *testing.T) {
 	setSlices(d, "N-full", sysCached, "small_p50", 3000)
 	setSlices(d, "V-old4", sysD2, "small_p50", 8000)
 	setSlices(d, "V-old4", sysKafka2, "small_p50", 9000)
+	setSlices(d, "V-bulk8", sysCached, "mb", 700)
 	setSlices(d, "C-calm", sysD2, "rate", 950)
 	setSlices(d, "C-full", sysD2, "rate", 800)
 	setSlices(d, "X-W1", sysD2, "rate", 420) // not against Kafka
@@ -101,6 +102,7 @@ func TestThePageNamesEveryLossAndTheREADMETheWorst(t *testing.T) {
 			`The worst is "A small application beside V-old4 on a cloud volume": its median latency is 8.00 ms, against 2.00 ms with Kafka.`)
 	requireAll(t, d.section(),
 		"for CPU time:\n  - A small application beside N-full (N-full, both cache): its median latency is 3.00 ms, against 2.00 ms with Kafka.\n",
+		"(V-bulk8, both cache): the neighbour gets 700 MB/s, against 1,000 MB/s with Kafka.\n",
 		"to the socket:\n  - C-full (C-full): Kafka is 1.2 times as fast.\n  - C-calm (C-calm): Kafka is 1.05 times as fast.\n",
 		"page cache:\n  - B64-100 (B64-100, both cache): Kafka is 2.0 times as fast.\n",
 		"not known:\n  - J-lz4 (J-lz4, both flush): Millrace needs 2.0 times Kafka's CPU time.\n\n**Where only Millrace flushes**",
