@@ -24,7 +24,8 @@ var lossCauses = []lossCause{
 		func(m match) bool { return !m.isBehind() && m.slowsNeighbour() },
 	},
 	{
-		"The neighbour gets a higher rate from Millrace, and so keeps both cores busy. The small application and its client then wait for CPU time",
+		"The neighbour runs at full speed, and Millrace takes [several times as many of its records](#a-small-producer-beside-a-bulk-producer) as Kafka does. " +
+			"Decompressing, checking and writing those keeps the two cores busy, so the small application waits behind them and for CPU time",
 		func(m match) bool {
 			return m.Section == sectionNeighbours && m.isBehind() && m.ratio(m.ours, m.theirs, "rate").median > 1
 		},
