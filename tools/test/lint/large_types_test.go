@@ -27,7 +27,7 @@ var largeTypes = map[string]int{
 	"engine.Log":                52,
 	"netpoll.Conn":              49,
 	"netpoll.Loop":              55,
-	"perf/suite.plan":           50,
+	"perf/suite.plan":           49,
 	"perf/suite.workload":       47,
 }
 
