@@ -37,7 +37,7 @@ The script writes perf/out/<time>/kafka.json after each row.
   --slices N       measurements of producers and of new replicas with tiered storage (20)
   --history N      size of the long history in the row Tier-history, in units of 8 MiB (100)
   --maker-warmup D warm-up of MirrorMaker 2 (1m)
-  --brief          five rounds, after warm-ups of a fixed length: about a minute for each load
+  --brief          five rounds, after warm-ups of a fixed length
   --quick          only show that everything runs: one short round, hardly any warm-up
   --out DIR        where the result file goes
   --dir DIR        directory on the disk to measure ($TMPDIR, or /tmp); an eighth of the disk and 20 GB should be free

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The README shows the loads below, for readers who do not know the benchmark's terms. They are chosen before a run, by what users run.
+// The README shows the loads below without the benchmark's terms. The lists are fixed before a run, so no result selects a load.
 // A load without a result is left out.
 
 // headlines are the figures of the README's first screen. Each sentence has a place for Millrace's rate, and one for its ratio.
