@@ -169,7 +169,7 @@ func (m *Image) formCluster(c *FormCluster, r *Result) {
 		r.refuse(InvalidCommand, "empty cluster id or level 0")
 		return
 	case len(c.Replicas) > maxReplicas || len(c.Brokers) > maxBrokers:
-		r.refuse(LimitExceeded, "%d replicas, %d brokers", len(c.Replicas), len(c.Brokers))
+		r.refuse(LimitExceeded, "a cluster may be formed with at most %d nodes, and %d registered brokers", maxReplicas, maxBrokers)
 		return
 	}
 	m.ClusterID, m.Level = c.ClusterID, c.Level

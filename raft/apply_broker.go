@@ -18,8 +18,11 @@ func (m *Image) register(c *RegisterBroker, x *RegisterBrokerV2, r *Result) {
 	case c.ID < 0 || c.DirectoryID.IsZero() || c.IncarnationID.IsZero() || c.Host == "" || c.Port < 0 || c.Port > 65535:
 		r.refuse(InvalidCommand, "broker %d at %q:%d", c.ID, c.Host, c.Port)
 		return
-	case len(c.Host) > maxHostBytes || len(c.Rack) > maxHostBytes || old == nil && len(m.Brokers) >= maxBrokers:
-		r.refuse(LimitExceeded, "%d brokers", len(m.Brokers))
+	case len(c.Host) > maxHostBytes || len(c.Rack) > maxHostBytes:
+		r.refuse(LimitExceeded, "the host and the rack of a broker may each have at most %d bytes", maxHostBytes)
+		return
+	case old == nil && len(m.Brokers) >= maxBrokers:
+		r.refuse(LimitExceeded, "at most %d brokers may be registered", maxBrokers)
 		return
 	case c.MaxLevel < m.Level:
 		r.refuse(LevelNotSupported, "broker %d supports level %d, finalized is %d", c.ID, c.MaxLevel, m.Level)

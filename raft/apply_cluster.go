@@ -12,12 +12,12 @@ const (
 
 func (m *Image) registerBrokerV2(c *RegisterBrokerV2, r *Result) {
 	if len(c.Listeners) > maxListeners || len(c.Addr) > maxAddrBytes {
-		r.refuse(LimitExceeded, "%d listeners", len(c.Listeners))
+		r.refuse(LimitExceeded, "a node may have at most %d listeners, and a cluster address of at most %d bytes", maxListeners, maxAddrBytes)
 		return
 	}
 	for _, l := range c.Listeners {
 		if len(l.Name) > maxHostBytes || len(l.Host) > maxHostBytes {
-			r.refuse(LimitExceeded, "listener of %d bytes", len(l.Name)+len(l.Host))
+			r.refuse(LimitExceeded, "the name and the host of a listener may each have at most %d bytes", maxHostBytes)
 			return
 		}
 	}
@@ -96,7 +96,7 @@ func (m *Image) addReplica(c *AddReplica, r *Result) {
 	case c.NodeID < 0 || c.DirectoryID.IsZero() || len(c.Addr) > maxAddrBytes:
 		r.refuse(InvalidCommand, "node %d at %q", c.NodeID, c.Addr)
 	case live >= maxLiveReplicas:
-		r.refuse(LimitExceeded, "%d raft replicas", live)
+		r.refuse(LimitExceeded, "a cluster may have at most %d nodes", maxLiveReplicas)
 	default:
 		next := m.lastReplica() + 1
 		m.putReplica(&Replica{ID: next, NodeID: c.NodeID, DirectoryID: c.DirectoryID, Addr: c.Addr})

@@ -18,7 +18,7 @@ func (m *Image) createTopic(c *NewTopic) ItemResult {
 	case m.TopicByID(c.ID) != nil || m.Deleted(c.ID) != nil:
 		return item(TopicExists, "id %s", c.ID)
 	case len(c.Name) > maxTopicName:
-		return item(LimitExceeded, "topic name of %d bytes", len(c.Name))
+		return item(LimitExceeded, "the name of a topic may have at most %d bytes", maxTopicName)
 	case len(c.Assignments) > maxPartitionsPerTopic || m.partitions+len(c.Assignments) > maxPartitions:
 		return tooManyPartitions()
 	case configTooLarge(c.Configs):

@@ -153,7 +153,7 @@ func hashACL(a ACL) uint64 {
 
 func (m *Image) alterUsers(c *AlterUsers, r *Result) {
 	if len(c.Secret) > maxCredentialBytes {
-		r.refuse(LimitExceeded, "secret of %d bytes", len(c.Secret))
+		r.refuse(LimitExceeded, "a secret may have at most %d bytes", maxCredentialBytes)
 		return
 	}
 	if len(m.LoginSecret) == 0 {
