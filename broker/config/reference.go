@@ -12,15 +12,17 @@ func WriteReference(w io.Writer) error {
 	b.WriteString("# Settings\n\n")
 	b.WriteString("Generated from the tables in `broker/config` by `make docs`; do not edit.\n\n")
 	b.WriteString("Names and units are Kafka's. [Differences from Apache Kafka](../differences.md#defaults) lists defaults that differ.\n" +
-		"An unknown name is an error, except below the [prefixes of unsupported settings](#unsupported-kafka-settings).\n\n")
+		"An unknown name is an error, unless it begins with one of the [prefixes of unsupported settings](#unsupported-kafka-settings).\n\n")
 	b.WriteString("## Topic settings\n\nChange these at any time, with `kafka-configs.sh` or `millrace config`. If a topic has no value of its own, the broker tries\n" +
-		"each setting under \"broker's default\" in order: its dynamic value for this broker, then for all brokers, then the configuration file.\n" +
-		"If none is set, the default applies.\n\n")
+		"the settings under \"broker's default\" in order. For each of them it looks for a dynamic value for this broker, then for a dynamic value for all\n" +
+		"brokers, and then in the configuration file. If it finds no value, the default applies.\n\n")
 	for i := range topicSettings {
 		topicSettings[i].reference(&b, true)
 	}
 	b.WriteString("The broker settings below exclude the defaults of topic settings, which are listed above. To set a value for one listener,\n" +
-		"where that is allowed, write `listener.name.NAME.SETTING` with the listener's name in lower case.\n\n")
+		"where that is allowed, write `listener.name.NAME.SETTING` with the listener's name in lower case.\n\n" +
+		"A setting with \"update: read-only\" is read when the broker starts. A setting with \"update: cluster-wide\" can also be\n" +
+		"[changed at run time](../configuration.md#change-settings-at-run-time).\n\n")
 	for _, t := range brokerTables {
 		fmt.Fprintf(&b, "## %s\n\n", t.title)
 		for i := range t.settings {

@@ -20,7 +20,7 @@ var aclSettings = []Setting{
 	},
 	{
 		Name: "authorizer.class.name", Type: String, Default: "", Valid: oneOf("", standardAuthorizer, aclAuthorizer),
-		Doc: "The authorizer that checks ACLs. Empty means that all clients have all permissions. Both names select the same authorizer, which gives the same results as Kafka's. Other classes cannot be loaded.",
+		Doc: "The authorizer that checks ACLs. Empty means that all clients have all permissions. Both valid class names select Millrace's built-in authorizer, which gives the same results as Kafka's. Other classes cannot be loaded.",
 	},
 	{
 		Name: "super.users", Type: String, Default: "", Valid: principals(),

@@ -20,19 +20,19 @@ const lastMillis = 221_845_392_000_000
 var balanceSettings = []Setting{
 	{
 		Name: "millrace.balance.bytes.per.second", Type: Long, Default: "0", Valid: between(0, 1<<50), Update: ClusterWide,
-		Doc: "Maximum rate at which a node sends, and at which it receives, records for repair, relief, drains and balance. The produce rate of the moving partitions is added to it. 0 means no fixed limit.",
+		Doc: "Maximum bytes per second that a node sends, and that it receives, for the replica moves that repair partitions, free space on filling disks, drain nodes or disks, or balance the load. The node adds the produce rate of the moving partitions to this limit. 0 means no fixed limit.",
 	},
 	{
 		Name: BalanceDelay, Type: Long, Default: "900000", Valid: between(100, 24*hourMillis), Update: ClusterWide,
-		Doc: "How long the load must be uneven before the mode full balances it. The other waiting times are multiples of it: rates are averaged over twice this time, and a moved partition rests for four times this time.",
+		Doc: "With millrace.balance.mode=full: how long the load must be uneven before the controller balances it. Other waiting times scale with this setting. For example, rates are averaged over twice this time, and a moved partition is not moved again for four times this time.",
 	},
 	{
 		Name: BalanceMode, Type: String, Unset: true, Valid: oneOf("off", "repair", "full"), Update: ClusterWide,
-		Doc: "What the cluster moves by itself. repair: it rebuilds the replicas of dead nodes and offline directories, relieves filling disks, and restores the racks that it has given up. full: it also spreads all partitions over racks and evens out the load. Without a value, a cluster that began at metadata level 12 or later has repair, and an upgraded one has off. It has an effect from metadata level 12 on.",
+		Doc: "Which replica moves the controller starts by itself. off: none. repair: the controller rebuilds the replicas of dead nodes and offline directories, and moves replicas off disks that are filling up. It also moves a replica back to a rack that its partition lost in a repair or drain. full: the controller also spreads all partitions over racks and evens out the load. The default is repair in a cluster that was created at metadata level 12 or later, and off in an older cluster. This setting needs metadata level 12.",
 	},
 	{
 		Name: PausedUntil, Type: Long, Default: "0", Valid: between(0, lastMillis), Update: ClusterWide,
-		Doc:    "The end of a pause of all moves, in milliseconds since 1970.",
+		Doc:    "The time until which all replica moves are paused, in milliseconds since 1970.",
 		InFile: "use millrace cluster pause",
 	},
 	{

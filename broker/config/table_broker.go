@@ -5,7 +5,7 @@ package config
 var brokerSettings = []Setting{
 	{
 		Name: "advertised.listeners", Type: List, Unset: true,
-		Doc: "The addresses that clients use to connect to this broker, as NAME://host:port, for the names in listeners. A client gets each broker's address for the listener that it is connected to, and does not see brokers without such an address. Default: the value of listeners, with the host name instead of wildcard addresses.",
+		Doc: "The addresses that clients use to connect to this broker, as NAME://host:port, for the names in listeners. A client gets the addresses that the brokers advertise for the listener through which it has connected. The client does not see a broker that lacks this listener. Default: the value of listeners, with the host name instead of wildcard addresses.",
 	},
 	{
 		Name: "auto.create.topics.enable", Type: Boolean, Default: "true", Update: ClusterWide,
@@ -13,7 +13,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "auto.leader.rebalance.enable", Type: Boolean, Default: "true", Update: ClusterWide,
-		Doc: "Whether the preferred replica, the first one in the list, becomes leader again some time after it has returned. " + agreedOn,
+		Doc: "Whether a partition's preferred replica, the first in its list of replicas, automatically becomes the leader again some time after an outage. " + agreedOn,
 	},
 	{
 		Name: "broker.id", Type: Int, Default: "1", Valid: atLeast(0), Synonyms: nodeIDFamily,
@@ -26,8 +26,8 @@ var brokerSettings = []Setting{
 	{
 		Name: "broker.session.timeout.ms", Type: Int, Unset: true, Valid: atLeast(1),
 		Foreign: "it is not a number from 1 to 2147483647, so a broker that reaches no majority of the voters refuses producers after 2.5 seconds",
-		Doc: "For how long producers wait at a broker that reaches no majority of the voters, before it refuses them and sends them to other nodes. " +
-			"If it is not set, or below 2500, that time is 2.5 seconds. Unlike in Kafka, it does not delay the replacement of a dead leader.",
+		Doc: "How long a broker that cannot reach a majority of the quorum's voters lets its producers wait. After this time the broker refuses the producers and refers them to other nodes. " +
+			"Without a value, or with a value below 2500, producers wait for 2.5 seconds. Unlike in Kafka, this setting does not delay the replacement of a dead leader.",
 	},
 	{
 		Name: "connections.max.idle.ms", Type: Long, Default: "600000",
@@ -35,11 +35,11 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: cordonedDirs, Type: List, Default: "", Update: ClusterWide,
-		Doc: "Data directories that get no new replicas; * means all. A broker whose directories are all cordoned is left out when partitions are placed. It is set for one broker, not for the cluster.",
+		Doc: "Data directories that get no new replicas; * means all. A broker whose directories are all cordoned is left out when partitions are placed. Set it for a single broker, not as a default of all brokers.",
 	},
 	{
 		Name: "default.replication.factor", Type: Int, Default: "3", Valid: between(1, 32767), Update: ClusterWide, InKafka: anyValue(),
-		Doc: "Replication factor of topics for which the request has none. If this is not set, a cluster with fewer brokers uses one replica per broker.",
+		Doc: "Replication factor of topics that are created without one. If this setting is not set, a cluster with fewer than three brokers uses one replica per broker.",
 	},
 	{
 		Name: "delete.topic.enable", Type: Boolean, Default: "true", Update: ClusterWide,
@@ -51,7 +51,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "follower.replication.throttled.rate", Type: Long, Default: maxLong, Valid: atLeast(0), Update: ClusterWide, Hidden: true,
-		Doc: "Maximum bytes per second that this broker replicates as a follower, over all replicas in follower.replication.throttled.replicas of their topics. Replicas that are in sync count, but are never throttled.",
+		Doc: "Maximum bytes per second that this broker replicates as a follower, over all replicas in follower.replication.throttled.replicas of their topics. The traffic of in-sync replicas counts towards the limit, but is never throttled.",
 	},
 	{
 		Name: "group.initial.rebalance.delay.ms", Type: Int, Default: "3000",
@@ -71,11 +71,11 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "leader.replication.throttled.rate", Type: Long, Default: maxLong, Valid: atLeast(0), Update: ClusterWide, Hidden: true,
-		Doc: "Maximum bytes per second that this broker sends as a leader, over all replicas in leader.replication.throttled.replicas of their topics. Followers that are in sync count, but are never throttled. Without such a list there is no limit: producers have priority over followers that catch up.",
+		Doc: "Maximum bytes per second that this broker sends as a leader, over all replicas in leader.replication.throttled.replicas of their topics. The traffic to in-sync followers counts towards the limit, but is never throttled. Topics without that setting have no fixed limit, but producers have priority over followers that are catching up.",
 	},
 	{
 		Name: "listeners", Type: List, Default: "PLAINTEXT://127.0.0.1:9092",
-		Doc: "Addresses to listen on, as NAME://host:port. IPv6 addresses are in brackets; an empty host means all addresses. Each listener has any name and its own port. With several listeners, --bind-addr, --kafka-port, --advertised-addr and --advertised-port are errors, because they are ambiguous. The default is for clients on this machine only, because without authentication all clients have all permissions.",
+		Doc: "Addresses to listen on, as NAME://host:port. IPv6 addresses are in brackets; an empty host means all addresses. You can choose the names freely, and each listener needs its own port. With several listeners, --bind-addr, --kafka-port, --advertised-addr and --advertised-port are errors, because they are ambiguous. The default is for clients on this machine only, because without authentication all clients have all permissions.",
 	},
 	{
 		Name: "log.cleaner.backoff.ms", Type: Long, Default: "15000", Valid: atLeast(0), Update: ClusterWide,
@@ -87,7 +87,7 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "log.cleaner.io.max.bytes.per.second", Type: Double, Default: "1.7976931348623157E308", Update: ClusterWide,
-		Doc: "Maximum bytes per second that compaction reads and writes, over all threads, but never less than 100,000. In addition, each thread always pauses for as long as it works.",
+		Doc: "Maximum bytes per second that compaction reads and writes, over all threads. Values below 100,000 count as 100,000. Whatever the value is, each thread pauses for as long as it has worked.",
 	},
 	{
 		Name: "log.cleaner.threads", Type: Int, Default: "1", Valid: between(1, 1024), Update: ClusterWide,
@@ -103,11 +103,11 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Valid: atLeast(1),
-		Doc: "How often segments are checked for retention.ms. retention.bytes is applied every 30 seconds, or more often if this is shorter. Both checks come earlier on a full disk, and once 1/16 of the free disk space has been written, but at least 1 GiB or 1/16 of the disk; that of retention.ms only if this is not above its default.",
+		Doc: "How often the broker applies retention.ms. The broker applies retention.bytes every 30 seconds, or at this interval if it is shorter. An extra check runs when the disk is full, and when 1/16 of the free disk space has been written since the last check. That amount is at least 1 GiB, or 1/16 of a disk below 16 GiB. If this interval is above its default, the extra check ignores retention.ms.",
 	},
 	{
 		Name: "max.connections", Type: Int, Default: "20000", Valid: atLeast(1), Update: ClusterWide, InKafka: atLeast(0),
-		Doc: "Maximum number of client connections. Kafka has no limit by default. To raise this one, also raise the limit of open files.",
+		Doc: "Maximum number of client connections. Kafka has no limit by default. If you raise this limit, also raise the process's limit of open files.",
 	},
 	{
 		Name: perIPLimit, Type: Int, Default: "2147483647", Valid: atLeast(0), Update: ClusterWide,
@@ -127,11 +127,11 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "num.network.threads", Type: Int, Unset: true, Valid: between(1, 1024), InKafka: atLeast(1),
-		Doc: "Event loops for client connections. Default: one for every two cores; from 8 cores on, one for each core that no shard's thread needs, at most 64. They also do the work of Kafka's num.io.threads. If a file has that setting, too, the value 3 is ignored, because it comes from Kafka's example files.",
+		Doc: "Number of event loops, the threads that serve client connections. They also do the work of Kafka's num.io.threads. The default is half the number of cores. With 8 or more cores it is the number of cores minus the number of shards (millrace.shards), but at least half the cores and at most 64. The broker ignores num.network.threads=3 in a file that also sets num.io.threads, because these lines come from Kafka's example files.",
 	},
 	{
 		Name: "num.partitions", Type: Int, Default: "1", Valid: between(1, maxPartitions), Update: ClusterWide, InKafka: atLeast(1),
-		Doc: "Partitions of topics for which the request has no number.",
+		Doc: "Number of partitions of topics that are created without a partition count.",
 	},
 	{
 		Name: "offset.metadata.max.bytes", Type: Int, Default: "4096", Valid: atLeast(0), InKafka: anyValue(),
@@ -159,15 +159,15 @@ var brokerSettings = []Setting{
 	},
 	{
 		Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", Valid: atLeast(1), Update: ClusterWide,
-		Doc: "How long a partition keeps the state of an idempotent producer that does not write. If the broker has the state of more than half a million producers, it is at most ten minutes.",
+		Doc: "How long a partition keeps the state of an idempotent producer that does not write. This time drops to at most ten minutes while a data directory has the state of more than half a million producers, or while half of millrace.producer.memory.bytes is in use.",
 	},
 	{
 		Name: "queued.max.request.bytes", Type: Long, Default: "-1",
-		Doc: "Memory for requests in progress, over all connections. Above it the broker reads no further requests. It overrides millrace.network.memory.bytes, which applies if this is 0 or less.",
+		Doc: "Memory for requests in progress, over all connections. While this memory is used up, the broker reads no further requests. A value above 0 overrides millrace.network.memory.bytes.",
 	},
 	{
 		Name: "replica.lag.max.messages", Type: Long, Default: "0", Valid: atLeast(0), Update: ClusterWide, Synonyms: lagFamily,
-		Doc:    "The old name of millrace.replica.lag.max.messages, for values that were set while the broker ran.",
+		Doc:    "The old name of millrace.replica.lag.max.messages, which is still accepted as a dynamic setting.",
 		InFile: "removed in Kafka 0.9, but old files may still have it; millrace.replica.lag.max.messages bounds how many records a follower may lack",
 	},
 	{
@@ -202,12 +202,15 @@ var brokerSettings = []Setting{
 }
 
 // agreedOn is added to the documentation of settings that the controller uses.
-const agreedOn = "In a cluster the cluster-wide value applies, or else that of the controller's file."
+const agreedOn = "All nodes of a cluster use the dynamic value for all brokers or, if there is none, the value in the controller's configuration file."
+
+// agreedOnDefault is agreedOn for topic settings.
+const agreedOnDefault = "In a cluster, a topic without its own value uses the dynamic value for all brokers, or else the value in the controller's configuration file."
 
 // Sentences that the settings of both internal topics share.
 const (
-	fewerBrokers    = "A cluster with fewer brokers waits for more if this is set, and otherwise uses one replica per broker. A standalone broker uses one."
-	ofInternalTopic = "The controller's file decides, unless a command has set the topic's value."
+	fewerBrokers    = "If you set a value, the topic is not created until the cluster has that many brokers. If you do not, a cluster with fewer than three brokers uses one replica per broker. A standalone broker always uses one replica."
+	ofInternalTopic = "The value in the controller's configuration file applies, even to an existing topic, unless you have changed that setting on the topic itself."
 )
 
 // maxPartitions limits the partitions of a topic created in one request.

@@ -19,23 +19,23 @@ var consumerGroupSettings = []Setting{
 	},
 	{
 		Name: "group.consumer.assignor.offload.enable", Type: Boolean, Default: "true",
-		Doc: "Whether assignments are computed in the background.", Inert: "assignments of large groups are; those of small groups are computed at once",
+		Doc: "Whether assignments are computed in the background.", Inert: "large groups are assigned in the background, small ones at once",
 	},
 	{
 		Name: "group.consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Valid: atLeast(1),
-		Doc: "Heartbeat interval of consumers. During a rebalance, and for 30 seconds after it, it is shorter. Groups of more than 5000 members have a millisecond for each, up to a quarter of the session timeout.",
+		Doc: "Heartbeat interval of consumers. The broker shortens the interval during a rebalance and for 30 seconds afterwards. In a very large group it lengthens the interval to one millisecond per member, but not beyond a quarter of the session timeout.",
 	},
 	{
 		Name: "group.consumer.max.assignment.interval.ms", Type: Int, Default: "15000", Valid: atLeast(0),
-		Doc: "Maximum of consumer.assignment.interval.ms of a group.",
+		Doc: "The highest consumer.assignment.interval.ms that can be set for a group.",
 	},
 	{
 		Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", Valid: atLeast(1),
-		Doc: "Maximum of consumer.heartbeat.interval.ms of a group.",
+		Doc: "The highest consumer.heartbeat.interval.ms that can be set for a group.",
 	},
 	{
 		Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", Valid: atLeast(1),
-		Doc: "Maximum of consumer.session.timeout.ms of a group.",
+		Doc: "The highest consumer.session.timeout.ms that can be set for a group.",
 	},
 	{
 		Name: "group.consumer.max.size", Type: Int, Default: "2147483647", Valid: atLeast(1),
@@ -47,19 +47,19 @@ var consumerGroupSettings = []Setting{
 	},
 	{
 		Name: "group.consumer.min.assignment.interval.ms", Type: Int, Default: "0", Valid: atLeast(0),
-		Doc: "Minimum of consumer.assignment.interval.ms of a group.",
+		Doc: "The lowest consumer.assignment.interval.ms that can be set for a group.",
 	},
 	{
 		Name: "group.consumer.min.heartbeat.interval.ms", Type: Int, Default: "5000", Valid: atLeast(1),
-		Doc: "Minimum of consumer.heartbeat.interval.ms of a group.",
+		Doc: "The lowest consumer.heartbeat.interval.ms that can be set for a group.",
 	},
 	{
 		Name: "group.consumer.min.session.timeout.ms", Type: Int, Default: "45000", Valid: atLeast(1),
-		Doc: "Minimum of consumer.session.timeout.ms of a group.",
+		Doc: "The lowest consumer.session.timeout.ms that can be set for a group.",
 	},
 	{
 		Name: "group.consumer.regex.refresh.interval.ms", Type: Int, Default: "600000", Valid: atLeast(10_000),
-		Doc: "How often regular expressions are matched against all topics, for clients whose permissions have changed. After topics were created or deleted it happens within ten seconds.",
+		Doc: "How often the broker matches the regular expressions of subscriptions against all topics again, so that changed permissions take effect. Created and deleted topics are noticed within ten seconds, whatever the value is.",
 	},
 	{
 		Name: "group.consumer.session.timeout.ms", Type: Int, Default: "45000", Valid: atLeast(1),
@@ -78,7 +78,7 @@ var ownGroupSettings = []Setting{
 	ownOfGroup("consumer.session.timeout.ms", 1),
 	{
 		Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false",
-		Doc: "Whether the dead letters of a share group have the key and the value of their record. Otherwise they have only headers, which say where it is.",
+		Doc: "Whether the dead letters of a share group have the key and the value of their record. Otherwise a dead letter has only headers, which say where the original record is.",
 	},
 	{
 		Name: DeadLetterTopic, Type: String, Default: "", Valid: deadLetterTopicRule(),
@@ -136,7 +136,7 @@ var ownGroupSettings = []Setting{
 	ownOfGroup("streams.session.timeout.ms", 1),
 	{
 		Name: "streams.task.offset.interval.ms", Type: Int, Valid: atLeast(1), Synonyms: under("group.streams.task.offset.interval.ms"),
-		Doc: "Like group.streams.task.offset.interval.ms, which is its default.", Hidden: true,
+		Doc: "Overrides the broker setting group.streams.task.offset.interval.ms for this group.", Hidden: true,
 	},
 }
 
@@ -152,7 +152,7 @@ func streamsAssignor(v value) error {
 func ownOfGroup(name string, least int64) Setting {
 	return Setting{
 		Name: name, Type: Int, Valid: atLeast(least), Synonyms: []Synonym{{"group." + name, 1}},
-		Doc: "Like group." + name + ", which is its default.",
+		Doc: "Overrides the broker setting group." + name + " for this group.",
 	}
 }
 

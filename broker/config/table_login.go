@@ -36,7 +36,7 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "millrace.mirror.token.files", Type: List, Default: "",
-		Doc: "Files on this machine from which a mirror may read tokens of OAUTHBEARER, and send them to its source. `--from-config` names one of them as `sasl.oauthbearer.token.endpoint.url=file:///PATH`. Another program must renew the token on every broker.",
+		Doc: "Files on this machine from which a mirror may read OAUTHBEARER tokens to log in to its source cluster. The client configuration in `--from-config` names one of these files as `sasl.oauthbearer.token.endpoint.url=file:///PATH`. Another program must renew the token on every broker.",
 	},
 	{
 		Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", PerListener: true,
@@ -44,7 +44,7 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "sasl.jaas.config", Type: Password, Unset: true, PerListener: true, PerMechanism: true, Valid: jaas(),
-		Doc: "For GSSAPI, the broker's principal and keytab: `" + keytabModule + "`. For PLAIN, additional users: `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"PASSWORD\";`. They cannot be changed or disconnected while the broker runs. All other options, and values for other mechanisms, are ignored. Kafka needs them for connections between brokers.",
+		Doc: "For GSSAPI, the broker's principal and keytab: `" + keytabModule + "`. For PLAIN, additional users: `org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"PASSWORD\";`. These users cannot be changed or disconnected while the broker runs. For OAUTHBEARER, the options `ssl.truststore.*` name the CA of the server at `sasl.oauthbearer.jwks.endpoint.url`. All other options, and values for other mechanisms, are ignored. Kafka needs those for connections between brokers.",
 	},
 	{
 		// The value is checked only where a listener has GSSAPI, because release 0.2.0 ignored it.
@@ -77,7 +77,7 @@ var loginSettings = []Setting{
 	},
 	{
 		Name: "sasl.oauthbearer.jwks.endpoint.url", Type: String, Unset: true, PerListener: true, PerMechanism: true,
-		Doc: "URL of the issuer's public keys, as https://host/path, or a file with them, as file:///path. Required for OAUTHBEARER. Redirects are not followed, and the response may have 1 MiB. The broker is not ready until it has read the keys once. The server's certificate must be signed by a CA that this machine trusts, or one in the file of the environment variable SSL_CERT_FILE or of the options `ssl.truststore.*` in `sasl.jaas.config`.",
+		Doc: "URL of the issuer's public keys, as https://host/path, or a file with them, as file:///path. Required for OAUTHBEARER. Redirects are not followed, and the response must not exceed 1 MiB. The broker is not ready until it has read the keys once. The server's certificate must be signed by a CA that this machine trusts. To trust another CA, name its file in the environment variable SSL_CERT_FILE, or in the options `ssl.truststore.*` of `sasl.jaas.config`.",
 	},
 	{
 		Name: "sasl.oauthbearer.jwt.validator.class", Type: String, Default: oauthPackage + "DefaultJwtValidator", PerListener: true, PerMechanism: true,

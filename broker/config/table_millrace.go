@@ -4,7 +4,7 @@ package config
 var millraceSettings = []Setting{
 	{
 		Name: "millrace.admin.address", Type: String, Default: "127.0.0.1:9644", Valid: addressOrOff(),
-		Doc: "Address of the admin HTTP server (/metrics, /healthz, /readyz, /cluster, /debug/pprof). \"off\" disables it. It has no authentication. With TLS or SASL on a listener, or with an authorizer, it serves only the first three and the page of charts, and the others are available through admin.sock in the data directory.",
+		Doc: "Address of the admin HTTP server (/metrics, /healthz, /readyz, /cluster, /debug/pprof). \"off\" disables it. The server has no login. If the broker has an authorizer, or a listener with TLS or SASL, this address serves only /metrics, /healthz, /readyz, and the problems and charts of the admin page. Metrics that name topics, groups or clients then need the token in --metrics-token-file, and the other paths are available through admin.sock in the data directory.",
 	},
 	{
 		Name: "millrace.audit.file", Type: String, Unset: true,
@@ -16,11 +16,11 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.cluster.advertised.address", Type: String, Unset: true,
-		Doc: "The address at which other nodes reach the cluster port, as host:port. Default: millrace.cluster.address. If that is a wildcard address, its port with the advertised host for clients, or with the host name.",
+		Doc: "The address at which other nodes reach the cluster port, as host:port. The default is millrace.cluster.address. If that is a wildcard address, the node replaces its host with the host that it advertises to clients, or else with the machine's host name.",
 	},
 	{
 		Name: "millrace.cluster.peers", Type: String, Unset: true,
-		Doc: "The other nodes, as ID@HOST:PORT, separated by commas. --bootstrap needs all nodes of the new cluster, --join needs some members. Later they are only used to find the cluster. The list may include this node.",
+		Doc: "The other nodes, as ID@HOST:PORT, separated by commas. With --bootstrap, list all nodes of the new cluster. With --join, some members are enough. At later starts the node uses the list only to find the cluster. The list may include this node.",
 	},
 	{
 		Name: "millrace.cluster.secret.file", Type: String, Unset: true,
@@ -40,19 +40,19 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.cluster.tls.optional", Type: Boolean, Default: "false",
-		Doc: "Whether the cluster port also accepts nodes without TLS. This is for changing a running cluster to TLS, one node after the other. Until it is off on all nodes, anyone who can reach the port can act as a node.",
+		Doc: "Whether the cluster port also accepts nodes without TLS. This is for changing a running cluster to TLS, one node after the other. Until this setting is false on all nodes, anyone who can reach the port can act as a node.",
 	},
 	{
 		Name: "millrace.commit.max.bytes", Type: Int, Default: "4194304", Valid: blocks(16<<10, 16<<20),
-		Doc: "Maximum size of one commit of the write-ahead log. A larger batch needs several, which is slower. The ring (millrace.tail.ring.bytes) has room for at least four.",
+		Doc: "Maximum size of a commit, which is one write to the write-ahead log (WAL). A larger batch needs several commits, which is slower. millrace.tail.ring.bytes must be at least four times this size for each shard.",
 	},
 	{
 		Name: "millrace.connection.memory.bytes", Type: Long, Default: "0", Valid: atLeast(0),
-		Doc: "Memory for the requests and responses of one connection. Above it the broker reads no further requests from the connection. 0 means enough for one request of socket.request.max.bytes.",
+		Doc: "Memory for the requests and responses of one connection. While this memory is used up, the broker reads no further requests from the connection. 0 means enough for one request of socket.request.max.bytes.",
 	},
 	{
 		Name: ELRVersion, Type: Short, Default: "1", Valid: between(0, 1), Update: ClusterWide,
-		Doc:    "Kafka's feature eligible.leader.replicas.version. With 0, only the last member of a partition's ISR can lead it again without an unclean election, so partitions stay offline longer. It has an effect from metadata level 11 on.",
+		Doc:    "Kafka's feature eligible.leader.replicas.version. With 0, an offline partition must wait for the last member of its ISR or for an unclean election, so partitions stay offline longer. This setting needs metadata level 11.",
 		InFile: "it has one value for the whole cluster: use millrace config set broker, or kafka-features.sh",
 	},
 	{
@@ -65,7 +65,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.loop.cpu", Type: String, Default: "auto", Valid: oneOf("auto", "any"),
-		Doc: "Where event loops and the threads of shards run. auto: on a large machine with several NUMA nodes, each shard runs on the node of its disk, and the loops are spread over the nodes. The only loop of a standalone broker runs on the CPU that handles the disk's interrupts, if it is always the same one and no other broker uses it. any: no fixed CPUs.",
+		Doc: "Where event loops and the threads of shards run. auto: on a large machine with several NUMA nodes, each shard runs on the node of its disk, and the loops are spread over the nodes. If a standalone broker has only one event loop, that loop runs on the CPU that handles the disk's interrupts, provided that this CPU never changes and no other broker uses it. any: threads are not bound to CPUs.",
 	},
 	{
 		Name: "millrace.log.format", Type: String, Default: "text", Valid: oneOf("text", "json"),
@@ -77,11 +77,11 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.max.inflight.requests.per.connection", Type: Int, Default: "0", Valid: atLeast(0),
-		Doc: "Maximum number of requests in progress on one connection. Above it the broker reads no further requests from the connection. 0 means the network layer's default.",
+		Doc: "Maximum number of requests in progress on one connection. At this limit the broker reads no further requests from the connection. 0 means 128.",
 	},
 	{
 		Name: "millrace.network.memory.bytes", Type: Long, Default: "0", Valid: atLeast(0),
-		Doc: "Memory for requests and responses, over all connections. Above it the broker reads no further requests. 0 means 64 MiB for each event loop, but at most 1/32 of the machine's memory. The minimum is 7/6 of socket.request.max.bytes plus 4 MiB.",
+		Doc: "Memory for requests and responses, over all connections. While this memory is used up, the broker reads no further requests. 0 means 64 MiB for each event loop, but at most 1/32 of the machine's memory. The minimum is 7/6 of socket.request.max.bytes plus 4 MiB.",
 	},
 	{
 		Name: "millrace.replica.lag.max.messages", Type: Long, Unset: true, Valid: atLeast(0), Update: ClusterWide, Synonyms: lagFamily,
@@ -89,7 +89,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.shards", Type: Int, Default: "0", Valid: between(0, 256),
-		Doc: "Number of shards. Each shard has its own write-ahead log, ring and thread. New partitions are distributed over the shards. 0 means one for every four cores, from 1 to 16, if the sizes of WAL and ring allow it.",
+		Doc: "Number of shards. A shard stores a part of the broker's partitions, and has its own write-ahead log (WAL), its own part of millrace.tail.ring.bytes and its own thread. New partitions are distributed over the shards. 0 means one shard for every four cores, at least 1 and at most 16, or fewer if the WAL or the ring is too small for that many.",
 	},
 	{
 		Name: "millrace.shutdown.timeout.ms", Type: Long, Default: "30000", Valid: atLeast(0),
@@ -97,15 +97,15 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.tail.cache.bytes", Type: Long, Default: "0", Valid: atLeast(0),
-		Doc: "The most memory for records that have left the ring, over all shards. It is used only while it is free. 0 means a quarter of the memory together with the ring, or none if millrace.tail.ring.bytes is set or a container's memory limit may be hidden.",
+		Doc: "Maximum size of the cache for recent records that have left the ring (millrace.tail.ring.bytes), over all shards. The cache uses only memory that the machine has free. With 0, the cache and the ring together take up to a quarter of the machine's memory. However, 0 means no cache if millrace.tail.ring.bytes is set, or if the broker runs in a container that may have a memory limit which the broker cannot see.",
 	},
 	{
 		Name: "millrace.tail.ring.bytes", Type: Long, Default: "0", Valid: sizeOrZero(64 << 10),
-		Doc: "Memory for the newest records of all partitions, over all shards. Commits are built in it, and consumers at the end of partitions read from it. 0 means 1/96 of the machine's memory, from 64 MiB to 8 GiB. From 8 cores on it means 1 GiB per shard, up to 1/16 of the memory, if that is more.",
+		Doc: "Size of the ring, the memory that holds the newest records of all partitions, over all shards. The broker writes the write-ahead log from the ring, and serves consumers at the end of a partition from it. 0 means 1/96 of the machine's memory, at least 64 MiB and at most 8 GiB. With 8 or more cores, that default rises to 1 GiB per shard, as far as 1/16 of the memory allows.",
 	},
 	{
 		Name: "millrace.wal.bytes", Type: Long, Default: "0", Valid: sizeOrZero(256 << 10),
-		Doc: "Disk space for the write-ahead log, over all shards. It limits what a restart must read. 0 means 1 GiB, or 256 MiB per shard (1 GiB from 8 cores on) if that is more, but at most 1/16 of the disk (half of a separate disk), and at least 64 MiB.",
+		Doc: "Disk space for the write-ahead log, over all shards. It limits what a restart must read. 0 means 256 MiB per shard and at least 1 GiB in total, or 1 GiB per shard with 8 or more cores. That default is limited to 1/16 of the data disk, or to half of a separate WAL disk, but is never below 64 MiB.",
 	},
 	{
 		Name: "millrace.wal.dir", Type: String, Unset: true,
@@ -113,7 +113,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.file.bytes", Type: Long, Default: "0", Valid: sizeOrZero(64 << 10),
-		Doc: "Size of one file of the write-ahead log. Each shard has at least three, and each holds at least four times millrace.commit.max.bytes, so 16 MiB by default. 0 means 1/16 of the shard's space, at most 64 MiB, or more if the largest commits need it.",
+		Doc: "Size of one file of the write-ahead log. Each shard needs room for at least three files. The minimum size is four times millrace.commit.max.bytes, which is 16 MiB by default. 0 means 1/16 of the shard's part of millrace.wal.bytes, at most 64 MiB, but never less than that minimum.",
 	},
 	{
 		Name: "millrace.wal.in.place.enable", Type: Boolean, Default: "true",
@@ -121,43 +121,43 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.keep.batch.bytes", Type: Int, Default: "8192", Valid: sizeOrOff(512),
-		Doc: "Minimum size of a batch that is written to the disk only once: a busy shard keeps its full WAL files, and segments point into them. Consumers of old records then make reads of this size, so choose 65536 or more on a disk with few IOPS. -1 writes every batch twice, and copies the batches that were kept into their segments.",
+		Doc: "Minimum size of a batch that the broker may write to the disk only once. Normally a batch is written to the write-ahead log (WAL) and then copied to its segment. Under heavy load the broker skips that copy: it keeps the full WAL files, and the segments point into these kept WAL files. Consumers of old records may then cause disk reads as small as this size, so choose 65536 or more on a disk with few IOPS. With -1 the broker writes every batch twice, and copies the batches of existing kept WAL files into their segments.",
 	},
 	{
 		Name: "millrace.wal.keep.bytes.per.second", Type: Long, Default: "16777216", Valid: atLeast(1024),
-		Doc: "Minimum rate of such batches, over all shards, at which WAL files are kept. Below it the WAL overwrites its files, which makes small flushes faster.",
+		Doc: "The broker keeps WAL files only while batches of at least millrace.wal.keep.batch.bytes arrive at this rate or faster, over all shards. Below this rate the broker reuses its WAL files, which makes small flushes faster.",
 	},
 	{
 		Name: "millrace.wal.keep.short.batches", Type: String, Default: "auto", Valid: oneOf("auto", "on-demand", "always"),
-		Doc: "When batches below 60,000 bytes stay in kept WAL files. on-demand: only while the disk is too slow to write them twice, because consumers read them faster from segments. always: also on a fast disk, which halves its wear. auto: always if millrace.wal.keep.batch.bytes or millrace.wal.keep.bytes.per.second is set, and otherwise on-demand.",
+		Doc: "When batches between millrace.wal.keep.batch.bytes and 60,000 bytes are written only once, and stay in kept WAL files. on-demand: only while the disk is too slow to write them twice, because consumers read them faster from segments. always: also on a fast disk, which halves its wear. auto: the same as always if you have set millrace.wal.keep.batch.bytes or millrace.wal.keep.bytes.per.second, and otherwise the same as on-demand.",
 	},
 	{
 		Name: "millrace.produce.queue.ms", Type: Long, Default: "9", Valid: atLeast(0), Update: ClusterWide,
-		Doc: "While small producers or frequent offset commits use the broker, bulk producers wait so that their unflushed records occupy a disk for no longer than this. On a fast disk the time falls to a quarter, and on a slow one it is at least 1.75 times that of a commit. A higher value favours the rate of the bulk producers. 0 never holds them back.",
+		Doc: "Protects the latency of small producers and of frequent offset commits. While these are active, the broker holds bulk producers back, so that their unflushed records occupy a disk for roughly this time in addition to the time of one flush. On a fast disk the broker uses as little as a quarter of the value. On a slow disk it always allows at least 1.75 times the duration of one flush in total. A higher value favours the throughput of bulk producers. With 0 the broker never holds them back.",
 	},
 	{
 		Name: "millrace.disk.gate.enable", Type: Boolean, Default: "true", Update: ClusterWide,
-		Doc: "Whether reads of old records and background work wait while they would delay frequent commits on their disk. With false, they get all of the disk that they ask for, and producers wait behind them.",
+		Doc: "Whether the broker limits reads of old records and its own background work on a disk while producers write to that disk frequently. With false, these reads and this work are not limited, and producers wait behind them.",
 	},
 	{
 		Name: "millrace.slow.disk.step.back", Type: Boolean, Default: "true", Update: ClusterWide,
-		Doc: "Whether a node whose disk is much slower than those of the other nodes hands over its leaderships, and leaves the ISRs that can do without it, until the disk is fast again. Set it to false in a cluster of unequal disks. The slow disk is reported in either case.",
+		Doc: "Whether a node whose disk is much slower than those of the other nodes hands over its leaderships, and leaves the ISRs that have enough other replicas, until the disk is fast again. Set it to false in a cluster of unequal disks. The slow disk is reported in either case.",
 	},
 	{
 		Name: "millrace.producer.memory.bytes", Type: Long, Default: "0", Valid: atLeast(0), Update: ClusterWide,
-		Doc: "Memory for the state of idempotent and transactional producers. Each takes 472 bytes in each partition that it writes to, or 280 with one batch. From half of it on, producers are forgotten after 10 minutes of silence. While it is used up, the topic that has gained the most producers refuses new ones with a retriable error. Known producers and other topics may use as much again. 0 means 1/6 of the machine's memory. Put a value above 1/4 into the configuration file too, because recovery does not know dynamic settings.",
+		Doc: "Memory for the state of idempotent and transactional producers. A producer takes 472 bytes in each partition that it writes to, or 280 bytes if it has written only one batch there. Once half of this memory is in use, the broker forgets producers that have been idle for 10 minutes. At the limit, the topic that has gained the most producers refuses new producers with the retriable error NOT_ENOUGH_REPLICAS. Known producers and other topics keep working, and can raise the use to twice the limit. 0 means 1/6 of the machine's memory. If you set a dynamic value above 1/4 of the machine's memory, put it into the configuration file too, because the broker recovers its logs before it reads dynamic settings.",
 	},
 	{
 		Name: "millrace.read.buffer.bytes", Type: Long, Default: "67108864", Valid: atLeast(0),
-		Doc: "Memory into which the broker reads kept WAL files, for all consumers and followers together. The broker takes at most 1/16 of the machine's memory for it. The more of it slow consumers hold, the smaller responses become.",
+		Doc: "Memory into which the broker reads kept WAL files (see millrace.wal.keep.batch.bytes), for all consumers and followers together. These reads bypass the page cache. Values above 1/16 of the machine's memory count as 1/16. Fetch responses become smaller while slow consumers hold much of this memory.",
 	},
 	{
 		Name: "millrace.read.map.bytes", Type: Long, Default: "2147483648", Valid: atLeast(0),
-		Doc: "Further memory for what was read from kept WAL files, so that other consumers need not read it again. The broker takes it only on the terms of its cache of recent records, and only while that cache leaves room. It gives the memory back five minutes after the last read. 0 takes none.",
+		Doc: "Maximum memory, in addition to millrace.read.buffer.bytes, in which the broker caches what it has read from kept WAL files, so that other consumers need not read it from the disk again. The broker uses only free memory that the cache of recent records (millrace.tail.cache.bytes) does not need, and releases it five minutes after the last read. With 0, or if that cache is off, the broker uses no additional memory.",
 	},
 	{
 		Name: "millrace.wal.erase.ms", Type: Long, Default: "864000000", Valid: between(10_000, 100*365*24*3600*1000),
-		Doc: "Longest time for which a running broker has a record in its WAL files and checkpoints that retention or compaction has removed. After 13/16 of it, the broker overwrites old WAL files, and copies the records of kept files into their segments. Deleted topics and the records of DeleteRecords do not wait for it.",
+		Doc: "How long a record that retention or compaction has removed can remain in the WAL files and checkpoints of a running broker. After 13/16 of this time, the broker overwrites old WAL files, and copies the remaining records of kept WAL files into their segments. Deleted topics and records that DeleteRecords has removed are erased within two minutes, whatever the value is.",
 	},
 }
 

@@ -7,7 +7,7 @@ import "time"
 var quotaSettings = []Setting{
 	{
 		Name: "controller.quota.window.num", Type: Int, Default: "11", Valid: between(1, quotaSamplesMax), InKafka: atLeast(1),
-		Doc: "Number of windows, of controller.quota.window.size.seconds each, over which controller_mutation_rate is measured. A client may create and delete at once as many partitions as its rate allows in this time.",
+		Doc: "Number of windows, of controller.quota.window.size.seconds each, over which controller_mutation_rate is measured. In one burst, a client may create and delete as many partitions as its rate allows in all these windows together.",
 	},
 	{
 		Name: "controller.quota.window.size.seconds", Type: Int, Default: "1", Valid: between(1, quotaSampleMax), InKafka: atLeast(1),

@@ -10,7 +10,7 @@ const (
 var listenerSettings = []Setting{
 	{
 		Name: "listener.security.protocol.map", Type: List, Unset: true,
-		Doc: "Protocols of the listeners, as NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener without an entry has the protocol of its name, or else PLAINTEXT. The latter is an error if the map protects another listener with a custom name. A name must have the same protocol on every node, because clients connect to all of them.",
+		Doc: "Protocols of the listeners, as NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener that is named after a protocol needs no entry. Any other listener without an entry uses PLAINTEXT, but is an error if its name begins with SASL or SSL, or if the map gives TLS or SASL to another listener with a custom name. A name must have the same protocol on every node, because clients connect to all of them.",
 	},
 	{
 		Name: controllerListenerSetting, Type: String, Unset: true,
@@ -22,11 +22,11 @@ var listenerSettings = []Setting{
 	},
 	{
 		Name: "ssl.allow.san.changes", Type: Boolean, Default: "false", PerListener: true,
-		Doc: "Whether host names may be missing when a certificate is replaced while the broker runs.",
+		Doc: "Whether a certificate that is replaced while the broker runs may lack host names that the old certificate had.",
 	},
 	{
 		Name: "ssl.cipher.suites", Type: List, Default: "", PerListener: true,
-		Doc: "Allowed cipher suites, by their names in TLS. Empty means all secure ones. Those of TLS 1.3 cannot be selected separately: a list with any of them allows all three, a list without them disables TLS 1.3.",
+		Doc: "Allowed cipher suites, by their names in TLS. Empty means all secure ones. The three suites of TLS 1.3 cannot be selected separately: a list with any of them allows all three, and a list without them disables TLS 1.3.",
 	},
 	{
 		Name: "ssl.client.auth", Type: String, Default: "none", Valid: oneOf("required", "requested", "none"), PerListener: true,
@@ -42,7 +42,7 @@ var listenerSettings = []Setting{
 	},
 	{
 		Name: "ssl.key.password", Type: Password, Unset: true, PerListener: true,
-		Doc: "Password of the private key in the key store, if it differs from the store's. PEM stores have only this one.",
+		Doc: "Password of the private key in the key store, if it differs from the store's. A PEM key store uses only this password.",
 	},
 	{
 		Name: "ssl.keymanager.algorithm", Type: String, Default: "SunX509", PerListener: true, Inert: javasOwn,

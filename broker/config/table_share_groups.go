@@ -55,8 +55,8 @@ func boundedFor(kind string, rows []boundedSetting) []Setting {
 		list = append(
 			list,
 			Setting{Name: "group." + own, Type: Int, Default: r.value, Valid: valid, Update: update, Doc: r.doc},
-			Setting{Name: "group." + kind + ".min." + r.name, Type: Int, Default: r.least, Valid: valid, Doc: "Minimum of " + own + " of a group."},
-			Setting{Name: "group." + kind + ".max." + r.name, Type: Int, Default: r.most, Valid: valid, Doc: "Maximum of " + own + " of a group."},
+			Setting{Name: "group." + kind + ".min." + r.name, Type: Int, Default: r.least, Valid: valid, Doc: "The lowest " + own + " that can be set for a group."},
+			Setting{Name: "group." + kind + ".max." + r.name, Type: Int, Default: r.most, Valid: valid, Doc: "The highest " + own + " that can be set for a group."},
 		)
 	}
 	return list

@@ -19,7 +19,7 @@ var streamsGroupSettings = append(
 	},
 	Setting{
 		Name: "group.streams.assignor.offload.enable", Type: Boolean, Default: "true",
-		Doc: "Whether assignments are computed in the background.", Inert: "assignments of large groups are; those of small groups are computed at once",
+		Doc: "Whether assignments are computed in the background.", Inert: "large groups are assigned in the background, small ones at once",
 	},
 	Setting{
 		Name: "group.streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Valid: atLeast(0),
@@ -31,15 +31,15 @@ var streamsGroupSettings = append(
 	},
 	Setting{
 		Name: "group.streams.max.standby.replicas", Type: Int, Default: "2", Valid: atLeast(0),
-		Doc: "Maximum of streams.num.standby.replicas of a group.",
+		Doc: "The highest streams.num.standby.replicas that can be set for a group.",
 	},
 	Setting{
 		Name: "group.streams.max.warmup.replicas", Type: Int, Default: "20", Valid: atLeast(0),
-		Doc: "Maximum of streams.num.warmup.replicas of a group.",
+		Doc: "The highest streams.num.warmup.replicas that can be set for a group.",
 	},
 	Setting{
 		Name: "group.streams.min.task.offset.interval.ms", Type: Int, Default: "15000", Valid: atLeast(1),
-		Doc: "Minimum of streams.task.offset.interval.ms of a group.",
+		Doc: "The lowest streams.task.offset.interval.ms that can be set for a group.",
 	},
 	Setting{
 		Name: "group.streams.num.standby.replicas", Type: Int, Default: "0", Valid: atLeast(0),

@@ -14,11 +14,11 @@ const noTierPlugins = "tiered storage is built in and needs no plugin: --tier na
 var tierSettings = []Setting{
 	{
 		Name: "millrace.tier.cache.bytes", Type: Long, Default: "1073741824", Valid: atLeast(16 << 20), Update: ClusterWide,
-		Doc: "Disk space for records that were downloaded from the store, in the folder tier-cache of the home directory. Each partition that is read from the store at the same time needs 4 MiB, and 68 MiB for full speed.",
+		Doc: "Disk space for records that were downloaded from the store, in the folder tier-cache of the data directory that holds the metadata. Each partition that is read from the store at the same time needs 4 MiB, and 68 MiB for full speed.",
 	},
 	{
 		Name: "millrace.tier.upload.ms", Type: Long, Default: "3600000", Valid: atLeast(1), Update: ClusterWide,
-		Doc: "Records of a tiered topic are uploaded after this time at the latest, even if their segment is not closed. A restore from the store loses about this much.",
+		Doc: "Records of a tiered topic are uploaded after this time at the latest, even if their segment is not closed. If you must restore a topic from the store, you lose the newest records of about this period.",
 	},
 	{
 		Name: TierURL, Type: String, Unset: true,
@@ -46,7 +46,7 @@ var tierSettings = []Setting{
 	},
 	{
 		Name: TierSwitch, Type: Boolean, Default: "false",
-		Doc: "Whether the broker has tiered storage. It is true if, and only if, millrace.tier.url is set.",
+		Doc: "Whether the broker has tiered storage. The broker derives this value: it is true if millrace.tier.url is set, and false otherwise.",
 	},
 }
 

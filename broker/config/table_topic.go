@@ -105,11 +105,11 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: FlushMessages, Type: Long, Default: "1", Valid: atLeast(1), Synonyms: under("log.flush.interval.messages"),
-		Doc: "Millrace flushes all records at once, whatever the value is; write.caching decides whether acknowledgements wait for that. A topic with its own value 1 does not inherit log.write.caching.",
+		Doc: "This setting never delays a flush: the broker flushes every record as soon as it can, and write.caching decides whether the acknowledgement waits for the flush. The only effect is that a topic on which you set flush.messages=1 does not inherit log.write.caching=true.",
 	},
 	{
 		Name: FlushMs, Type: Long, Default: "1000", Valid: atLeast(0), Synonyms: under("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
-		Doc: "With write.caching: a replica acknowledges from memory only while none of its records has waited this long for its flush. Values above 1000 count as 1000.",
+		Doc: "With write.caching=true: a replica stops acknowledging records from memory while an earlier record has waited this long for its flush. This setting never delays a flush. Values above 1000 count as 1000.",
 	},
 	{
 		Name: "follower.replication.throttled.replicas", Type: List, Default: "", Valid: throttled(),
@@ -149,11 +149,11 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: MessageTimestampAfterMs, Type: Long, Default: "3600000", Valid: atLeast(0), Synonyms: under("log.message.timestamp.after.max.ms"),
-		Doc: "With message.timestamp.type=CreateTime: how far a record's timestamp may be after the broker's time. Other records are rejected.",
+		Doc: "With message.timestamp.type=CreateTime: how far a record's timestamp may be after the broker's time. Records with a later timestamp are rejected.",
 	},
 	{
 		Name: MessageTimestampBeforeMs, Type: Long, Default: maxLong, Valid: atLeast(0), Synonyms: under("log.message.timestamp.before.max.ms"),
-		Doc: "With message.timestamp.type=CreateTime: how far a record's timestamp may be before the broker's time. Other records are rejected.",
+		Doc: "With message.timestamp.type=CreateTime: how far a record's timestamp may be before the broker's time. Records with an earlier timestamp are rejected.",
 	},
 	{
 		Name: MessageTimestampType, Type: String, Default: "CreateTime", Valid: oneOf("CreateTime", "LogAppendTime"), Synonyms: under("log.message.timestamp.type"),
@@ -161,7 +161,7 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: "millrace.balance.topic.enable", Type: Boolean, Default: "true", Hidden: true,
-		Doc: "Whether balance may move this topic's replicas and change its preferred leaders. Repair, relief and drains move them regardless.",
+		Doc: "Whether balancing may move this topic's replicas and change its preferred leaders. Even with false, the controller moves the replicas to repair a partition, to free space on a disk that is filling up, or to drain a node or disk.",
 	},
 	{
 		Name: CompressedValidation, Type: String, Default: "full", Valid: oneOf("full", "header"), Hidden: true,
@@ -169,7 +169,7 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: TierMissing, Type: String, Default: "", Hidden: true,
-		Doc: "Set by millrace tier restore: the offsets that it could not restore, as PARTITION:FIRST-LAST, separated by commas. While it is set, millrace tier status names them, and objects of the former cluster with these offsets are not deleted.",
+		Doc: "Set by millrace tier restore: the offsets that the command could not restore, as PARTITION:FIRST-LAST, separated by commas. While the topic has this setting, millrace tier status lists these offsets, and retention does not delete the former cluster's objects that contain them.",
 	},
 	{
 		Name: MinCleanableDirtyRatio, Type: Double, Default: "0.5", Valid: ratio(), Synonyms: under("log.cleaner.min.cleanable.ratio"),
@@ -181,7 +181,7 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: MinInsyncReplicas, Type: Int, Default: "1", Valid: atLeast(1), Synonyms: under("min.insync.replicas"),
-		Doc: "With acks=all: minimum number of in-sync replicas for a write. Values above the number of replicas mean all replicas. In a cluster the value comes from the topic, or else from the cluster-wide value, which is 2 in a new cluster of three or more nodes.",
+		Doc: "With acks=all: minimum number of in-sync replicas for a write. Values above the number of replicas mean all replicas. " + agreedOnDefault + " If neither is set, a new cluster of three or more nodes uses 2.",
 	},
 	{
 		Name: "preallocate", Type: Boolean, Default: "false", Synonyms: under("log.preallocate"),
@@ -197,7 +197,7 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: RemoteCopyDisable, Type: Boolean, Default: "false",
-		Doc: "With tiered storage: whether uploads are stopped. The store is still read, and its records expire. The local retention must be -2 or equal to the total retention.",
+		Doc: "With tiered storage: whether uploads are stopped. Records that are already in the store remain readable until retention deletes them. With true, local.retention.ms and local.retention.bytes must be -2, or equal to retention.ms and retention.bytes.",
 	},
 	{
 		Name: RemoteDeleteOnDisable, Type: Boolean, Default: "false",
@@ -205,7 +205,7 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: RemoteStorageEnable, Type: Boolean, Default: "false",
-		Doc: "Whether the topic's records are uploaded to the brokers' store (--tier). retention.ms and retention.bytes then count both tiers. The topic must not be compacted.",
+		Doc: "Whether the topic's records are uploaded to the store of tiered storage (--tier). retention.ms and retention.bytes then cover the local and the uploaded records together. The topic must not be compacted.",
 	},
 	{
 		Name: RetentionBytes, Type: Long, Default: "-1", Synonyms: under("log.retention.bytes"),
@@ -233,10 +233,10 @@ var topicSettings = []Setting{
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Synonyms: under("unclean.leader.election.enable"),
-		Doc: "Whether a replica that is not in sync may become leader after ten seconds without an in-sync replica. Records may then be lost. In a cluster the value comes from the topic, or else from the cluster-wide value.",
+		Doc: "Whether a replica that is not in sync may become leader after ten seconds without an in-sync replica. Records may then be lost. " + agreedOnDefault,
 	},
 	{
 		Name: WriteCaching, Type: Boolean, Default: "false", Synonyms: under(DefaultWriteCaching),
-		Doc: "Whether records are acknowledged when the in-sync replicas have them in memory, while their flush is under way. They are lost if all these replicas crash before it ends. Transactions and internal topics always wait for the flush. It needs metadata level 15.",
+		Doc: "Whether records are acknowledged as soon as the in-sync replicas have them in memory, without waiting for the flush. Acknowledged records are lost if all these replicas crash before the flush ends. With one replica, killing the broker's process is enough. Transactions and internal topics always wait for the flush. Write caching needs metadata level 15.",
 	},
 }

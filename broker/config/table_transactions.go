@@ -4,7 +4,7 @@ package config
 var transactionSettings = []Setting{
 	{
 		Name: TransactionVersion, Type: Short, Default: "2", Valid: between(0, MaxTransactionVersion), Update: ClusterWide,
-		Doc:    "Kafka's feature transaction.version. Below 2, clients use the older transaction protocol even if they have the newer one.",
+		Doc:    "Kafka's feature transaction.version. Below 2, clients use the older transaction protocol even if they support the newer one (KIP-890).",
 		InFile: "it has one value for the whole cluster: use millrace config set broker, or kafka-features.sh",
 	},
 	{
@@ -45,6 +45,6 @@ var transactionSettings = []Setting{
 	},
 	{
 		Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", Valid: atLeast(1),
-		Doc: "How long the state of an unused transactional id is kept. A producer that returns later gets a new producer id.",
+		Doc: "How long the state of an unused transactional id is kept. A producer that stays idle for longer gets the error INVALID_PRODUCER_ID_MAPPING in its next transaction, and must be restarted. The restarted producer gets a new producer id.",
 	},
 }
