@@ -116,7 +116,7 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 	promtext.Metric(w, "metadata_log_bytes", st.LogBytes, "Bytes of the metadata log on this node's disk.")
 	p := membership.CountPartitions(img)
 	promtext.Metric(w, "cluster_partitions", p.Total, "Partitions of the cluster.")
-	promtext.Metric(w, "cluster_partitions_offline", p.Offline+b.member.WaitingLeaders(), "Partitions without a leader, including those for which this node is elected and waits for other nodes.")
+	promtext.Metric(w, "cluster_partitions_offline", p.Offline+b.member.WaitingLeaders(), "Partitions without a leader, including those for which this node is elected but still waits to compare its log with the other replicas after a crash (write.caching).")
 	promtext.Metric(w, "cluster_partitions_under_replicated", p.UnderReplicated, "Partitions with fewer in-sync replicas than replicas.")
 	promtext.Metric(w, "cluster_partitions_under_min_isr", p.UnderMinISR, "Partitions with fewer in-sync replicas than min.insync.replicas: acks=all is refused.")
 	promtext.Metric(w, "cluster_partitions_moving", p.Moving, "Partitions that are being reassigned.")
@@ -131,7 +131,7 @@ func (b *Broker) writeClusterMetrics(w io.Writer) {
 	promtext.Metric(w, "isr_shrinks_total", r.ISRShrinks, "Times that a partition led here lost an in-sync replica.")
 	promtext.Metric(w, "isr_expands_total", r.ISRExpands, "Times that a partition led here gained an in-sync replica.")
 	promtext.Metric(w, "follower_lag_records_max", r.FollowerLagMax, "Largest number of records that a follower of a partition led here lacks.")
-	promtext.Metric(w, "uncommitted_records_max", r.HWDistance, "Largest number of appended records above a high watermark.")
+	promtext.Metric(w, "uncommitted_records_max", r.HWDistance, "Largest number of records above the high watermark in a partition led here.")
 	promtext.Metric(w, "transactions_hanging", b.hangingTransactions(), "Open transactions, in partitions led here, that no coordinator will end. Consumers with read_committed cannot read beyond them.")
 }
 
@@ -153,7 +153,7 @@ func (b *Broker) writeEngineMetrics(w io.Writer) {
 			promtext.Sample(w, c.n(s), "millrace_shard_", c.name, `{shard="`, strconv.Itoa(s.Shard), `",io="`, s.Backend, `"}`)
 		}
 	}
-	promtext.Declare(w, "shard_cached_age_nanoseconds", "Age of the oldest record that is acknowledged (write.caching) and not flushed, as an upper bound. It is 0 without one.")
+	promtext.Declare(w, "shard_cached_age_nanoseconds", "Upper bound on the age of the oldest record that is acknowledged but not yet flushed (write.caching); 0 if there is none.")
 	for i, s := range b.dirs.Shards() {
 		promtext.Sample(w, int64(s.CachedFor()), `millrace_shard_cached_age_nanoseconds{shard="`, strconv.Itoa(i), `"}`)
 	}
@@ -186,8 +186,8 @@ func (b *Broker) writeNetMetrics(w io.Writer) {
 		{"frames_total", n.Frames, "Requests received."},
 		{"bytes_in_total", n.BytesIn, "Bytes received from clients."},
 		{"bytes_out_total", n.BytesOut, "Bytes sent to clients."},
-		{"bytes_copied_for_slow_readers_total", n.Copied, "Bytes copied out of the tail ring because a client read too slowly."},
-		{"loop_turns_total", n.Turns, "Turns of the event loops."},
+		{"bytes_copied_for_slow_readers_total", n.Copied, "Bytes of responses that were copied out of the ring of the newest records, because a client read them too slowly."},
+		{"loop_turns_total", n.Turns, "Turns (iterations) of the event loops, which are the broker's network threads."},
 		{"loop_empty_turns_total", n.EmptyTurns, "Turns in which an event loop was woken and had no traffic, disk work or timer. Many of them per request mean that a loop spins."},
 	} {
 		promtext.Metric(w, c.name, c.n, c.help)
@@ -200,7 +200,7 @@ func (b *Broker) writeNetMetrics(w io.Writer) {
 // writeCertificateMetrics writes how long the certificates remain valid.
 func (b *Broker) writeCertificateMetrics(w io.Writer) {
 	const name = "certificate_expiry_seconds"
-	promtext.Declare(w, name, "Seconds until the first certificate of a listener or of the cluster port expires; negative after that. The series with the label ca are for their CAs.")
+	promtext.Declare(w, name, "Seconds until the first certificate of a listener or of the cluster port expires; negative after that. The series with the label ca give the same for the CA certificates.")
 	for _, c := range b.certificates.Dates() {
 		ca := ""
 		if c.CA {

@@ -41,7 +41,7 @@ func (b *Broker) writePartitions(w io.Writer) {
 	}{
 		{"log_end_offset", "Offset after the last record; its rate is the records produced.", func(p *replica.Partition) int64 { return p.Log().AppendedEnd() }},
 		{"high_watermark", "Offset after the last record that consumers may read.", (*replica.Partition).HighWatermark},
-		{"last_stable_offset_lag", "Records below the high watermark that open transactions keep from read_committed consumers.", func(p *replica.Partition) int64 {
+		{"last_stable_offset_lag", "Records from the last stable offset to the high watermark, which read_committed consumers cannot read because a transaction is open.", func(p *replica.Partition) int64 {
 			return max(p.HighWatermark()-p.LastStableOffset(), 0)
 		}},
 		{"log_start_offset", "Offset of the oldest record.", func(p *replica.Partition) int64 { return p.Log().LogStartOffset() }},
@@ -65,8 +65,8 @@ func writeTopicTraffic(w io.Writer, topics []*replica.Topic) {
 		value      func(replica.TopicTraffic) int64
 	}{
 		{"topic_bytes_in_total", "Bytes of records that this broker has appended to the topic as a leader.", func(t replica.TopicTraffic) int64 { return t.In }},
-		{"topic_bytes_out_total", "Bytes of records that it has sent to the topic's consumers.", func(t replica.TopicTraffic) int64 { return t.Out }},
-		{"topic_disk_bytes_out_total", "The part of those that came from files or the object store, and not from memory.", func(t replica.TopicTraffic) int64 { return t.Cold }},
+		{"topic_bytes_out_total", "Bytes of records that this broker has sent to the topic's consumers.", func(t replica.TopicTraffic) int64 { return t.Out }},
+		{"topic_disk_bytes_out_total", "Bytes of records sent to the topic's consumers that came from files or the object store, and not from memory.", func(t replica.TopicTraffic) int64 { return t.Cold }},
 	} {
 		promtext.Declare(w, m.name, m.help)
 		for i, t := range topics {

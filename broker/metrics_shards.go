@@ -20,7 +20,7 @@ var shardMetrics = []struct {
 		func(s engine.ShardStats) uint64 { return s.Groups },
 	},
 	{
-		"commit_group_nanoseconds_total", "Sum of the times of those groups, from the write to the end of the flush.",
+		"commit_group_nanoseconds_total", "Total time that groups of commits have taken, from the write to the end of the flush.",
 		func(s engine.ShardStats) uint64 { return uint64(s.GroupTime) },
 	},
 	{
@@ -44,7 +44,7 @@ var shardMetrics = []struct {
 		func(s engine.ShardStats) uint64 { return s.WALFilesRecycled },
 	},
 	{
-		"ring_evictions_total", "Slabs of the tail ring that were reused.",
+		"ring_evictions_total", "Memory blocks of the ring that were reused for newer records.",
 		func(s engine.ShardStats) uint64 { return s.SlabEvictions },
 	},
 	{
@@ -56,11 +56,11 @@ var shardMetrics = []struct {
 		func(s engine.ShardStats) uint64 { return uint64(s.WALFilesFull) },
 	},
 	{
-		"kept_bytes", "Disk space of the kept WAL files, into which segments point.",
+		"kept_bytes", "Disk space of the kept WAL files, which hold large batches that were not copied to segments.",
 		func(s engine.ShardStats) uint64 { return uint64(s.KeptBytes) },
 	},
 	{
-		"kept_dead_bytes", "The part of that space that no segment needs: deleted records, copied batches and the WAL's own bytes.",
+		"kept_dead_bytes", "Disk space in kept WAL files that no segment needs: deleted records, batches that were copied to segments, and the WAL's overhead.",
 		func(s engine.ShardStats) uint64 { return uint64(max(s.KeptBytes-s.KeptLiveBytes, 0)) },
 	},
 	{
@@ -68,15 +68,15 @@ var shardMetrics = []struct {
 		func(s engine.ShardStats) uint64 { return uint64(s.KeptAge.Seconds()) },
 	},
 	{
-		"ring_slabs", "Slabs of the tail ring.",
+		"ring_slabs", "Memory blocks of the ring, the buffer that holds the newest records (--ring-bytes).",
 		func(s engine.ShardStats) uint64 { return uint64(s.RingSlabs) },
 	},
 	{
-		"ring_slabs_free", "Slabs of the tail ring that are free.",
+		"ring_slabs_free", "Memory blocks of the ring that are free.",
 		func(s engine.ShardStats) uint64 { return uint64(s.RingSlabsFree) },
 	},
 	{
-		"cache_bytes", "Free memory that holds records which have left the ring.",
+		"cache_bytes", "Size of the cache, which holds records that have left the ring in memory that is otherwise free.",
 		func(s engine.ShardStats) uint64 { return uint64(s.CacheBytes) },
 	},
 	{
@@ -88,7 +88,7 @@ var shardMetrics = []struct {
 		func(s engine.ShardStats) uint64 { return s.MemoryReadBytes },
 	},
 	{
-		"file_read_bytes_total", "Bytes that consumers have read from files, on the disk or in the page cache.",
+		"file_read_bytes_total", "Bytes that consumers have read from files, whether or not the read reached the disk.",
 		func(s engine.ShardStats) uint64 { return s.FileReadBytes },
 	},
 	{

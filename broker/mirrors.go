@@ -40,8 +40,8 @@ func newMirrors(b *Broker) *mirror.Service {
 func writeMirrorMetrics(w io.Writer, s mirror.Stats) {
 	promtext.Metric(w, "mirror_partitions", s.Partitions, "Partitions that this broker leads and a mirror copies.")
 	promtext.Metric(w, "mirror_problems", s.Problems, "Problems of mirrors that this broker knows; millrace mirror status names them.")
-	promtext.Metric(w, "mirror_lag_offsets", s.Lag, "Offsets that the sources have shown and these partitions lack.")
-	promtext.Metric(w, "mirror_behind_seconds", int64(s.Behind.Seconds()), "Longest time since one of these partitions had all that its source showed.")
+	promtext.Metric(w, "mirror_lag_offsets", s.Lag, "Offsets by which the mirrored partitions led here lag behind their sources.")
+	promtext.Metric(w, "mirror_behind_seconds", int64(s.Behind.Seconds()), "Longest time since a mirrored partition led here was last caught up with its source.")
 	promtext.Metric(w, "mirror_copied_bytes_total", s.CopiedBytes, "Bytes of batches copied from sources.")
 	promtext.Metric(w, "mirror_forwarded_bytes_total", s.ForwardedBytes, "Bytes of batches forwarded to sources.")
 	promtext.Metric(w, "mirror_missed_offsets_total", s.MissedOffsets, "Offsets that a source deleted before they were copied.")

@@ -41,8 +41,8 @@ func (m *producerMemory) shortage() *membership.ProducerShortage {
 func (m *producerMemory) writeMetrics(w io.Writer) {
 	u := m.Usage()
 	promtext.Metric(w, "producer_memory_bytes", u.Bytes, "Memory that the state of idempotent and transactional producers takes.")
-	promtext.Metric(w, "producer_memory_limit_bytes", u.Limit, "The value of millrace.producer.memory.bytes, from which on new producers are refused.")
-	promtext.Metric(w, "producer_memory_refusals_total", u.Refused, "Batches of new producers that were refused because of that limit.")
+	promtext.Metric(w, "producer_memory_limit_bytes", u.Limit, "The value of millrace.producer.memory.bytes. New producers are refused once the state of all producers takes this much memory.")
+	promtext.Metric(w, "producer_memory_refusals_total", u.Refused, "Batches of new producers that were refused because of millrace.producer.memory.bytes.")
 }
 
 func (c *produceConn) LogRefusedProducer(frame []byte, topic string) {

@@ -43,9 +43,9 @@ func (b *Broker) writeSharingMetrics(w io.Writer) {
 		promtext.Declare(w, name, help)
 		fmt.Fprintf(w, "millrace_%s %.6f\n", name, d.Seconds())
 	}
-	promtext.Metric(w, "admission_budget_bytes", a.BudgetBytes, "Unflushed bytes beyond which bulk producers wait in favour of small ones; 0 while there are no small ones.")
-	seconds("admission_held_seconds_total", a.Held, "Time for which bulk producers and the streams of leaders have waited for their turns.")
-	promtext.Metric(w, "gate_window_bytes", g.WindowBytes, "Bytes of reads and background work that may be in flight on the devices that have frequent commits.")
-	seconds("gate_reads_held_seconds_total", g.Reads, "Time for which the reads of consumers and followers have waited in favour of commits.")
-	seconds("gate_background_held_seconds_total", g.Background, "Time for which segment writes, compaction, uploads, checks and deletions have waited in favour of commits.")
+	promtext.Metric(w, "admission_budget_bytes", a.BudgetBytes, "Limit of unflushed bytes above which bulk producers are held back in favour of small producers; 0 while there are no small producers.")
+	seconds("admission_held_seconds_total", a.Held, "Time for which bulk producers, and replication from the leaders on other nodes, were held back to keep the disk's queue short.")
+	promtext.Metric(w, "gate_window_bytes", g.WindowBytes, "Limit of the bytes that reads and background work may have in flight, summed over the disks with frequent WAL writes; 0 while no limit applies.")
+	seconds("gate_reads_held_seconds_total", g.Reads, "Time for which the reads of consumers and followers were held back in favour of WAL writes.")
+	seconds("gate_background_held_seconds_total", g.Background, "Time for which segment writes, compaction, uploads, checks and deletions were held back in favour of WAL writes.")
 }

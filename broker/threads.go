@@ -159,7 +159,7 @@ func (b *Broker) writeThreadMetrics(w io.Writer) {
 		{"loop_posts_total", "Times that work was handed to an event loop, such as a list of acknowledged requests.", n.Posts},
 		{"loop_wakeups_total", "System calls with which other threads woke an event loop.", n.Wakeups},
 		{"driver_kicks_total", "Times that the thread that writes a shard's WAL was told of new work.", kicks},
-		{"driver_wakeups_total", "Kicks that took a system call. Those that woke an event loop count there.", signals},
+		{"driver_wakeups_total", "System calls that woke the thread that writes a shard's WAL. If that thread is an event loop, they count in millrace_loop_wakeups_total instead.", signals},
 		{"remote_batches_total", "Batches that an event loop appended to a shard whose WAL another thread writes.", uint64(b.remoteBatches.Load())},
 	} {
 		promtext.Head(w, "millrace_"+m.name, "counter", m.help)

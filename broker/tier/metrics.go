@@ -20,7 +20,7 @@ func (r *Runner) WriteMetrics(w io.Writer) {
 		value      int64
 	}{
 		{"backlog_bytes", "Bytes that wait for their upload, in the tiered partitions that this broker leads.", f.BacklogBytes},
-		{"backlog_age_seconds", "How long the oldest of these records has waited under this leader.", f.BacklogMillis / 1000},
+		{"backlog_age_seconds", "How long the oldest record that is not uploaded yet has waited. Time under an earlier leader does not count.", f.BacklogMillis / 1000},
 		{"stopped", "1 while nothing is uploaded or deleted until an operator acts: see millrace tier status.", stopped},
 		{"failing", "1 while listings, uploads, deletions or other tasks of tiered storage fail, or an object that a consumer needs cannot be read.", failing},
 		{"damaged_objects", "Objects that reads have found missing or damaged, and that are not repaired.", int64(f.DamagedObjects)},

@@ -124,5 +124,5 @@ func (o *Operator) WriteSlowMetrics(w io.Writer) {
 	if o.slowness.steppedBack() {
 		back = 1
 	}
-	promtext.Metric(w, "stepped_back", back, "1 while this broker leaves its leaderships and ISRs to others where they can do without it, because its disk is or was slow.")
+	promtext.Metric(w, "stepped_back", back, "1 while this broker gives up leadership and ISR membership in the partitions that can do without it, because its disk is or was slow.")
 }

@@ -54,7 +54,7 @@ func losesRecords(err *kerr.Error) bool {
 
 // WriteMetrics writes the counters of refused records in Prometheus' text format.
 func (w *Watcher) WriteMetrics(out io.Writer) {
-	promtext.Declare(out, "records_refused_total", "Records of Produce requests that got an error, by its name. A record that is sent again counts again.")
+	promtext.Declare(out, "records_refused_total", "Records of Produce requests that were refused, by the name of the error. A record that is sent again counts again.")
 	for i := range w.refusals.records {
 		code := int16(i - 1)
 		if n := w.refusals.records[i].Load(); n > 0 || slices.Contains(usualRefusals, code) {

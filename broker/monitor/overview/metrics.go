@@ -46,7 +46,7 @@ func (c *Collector) WriteGroupMetrics(ctx context.Context, w io.Writer, escape f
 	})
 	room := uncommittedSeriesMax
 	each("millrace_group_lag", "Records from a consumer group's committed offset, or else from the log start offset, to the high watermark; "+
-		"missing while the partition's leader does not respond. Beyond 100,000 series without a committed offset, partition -1 has their sum.",
+		"missing while the partition's leader does not respond. Partitions without a committed offset get at most 100,000 series; beyond that, partition -1 has their sum for each topic.",
 		func(g *group.Summary, t *group.TopicCommits) { m.writeLag(&s, g, t, &room) })
 	each("millrace_group_lag_seconds", "Age of the oldest record of a topic that a consumer group has not read; missing while it is not known.",
 		func(g *group.Summary, t *group.TopicCommits) {

@@ -127,5 +127,5 @@ func (r *Reader) WriteMetrics(w io.Writer) {
 	promtext.Metric(w, "tier_cache_hits_total", hits, "Reads that were served from downloaded chunks.")
 	promtext.Metric(w, "tier_cache_misses_total", misses, "Downloads of chunks for which a reader had to wait.")
 	promtext.Metric(w, "tier_cache_bytes", s.Bytes, "Size of the downloaded chunks, on disk or in memory.")
-	promtext.Metric(w, "tier_cache_disk_errors_total", s.DiskErrors, "Failures of the cache's files. After one the cache uses memory for a minute.")
+	promtext.Metric(w, "tier_cache_disk_errors_total", s.DiskErrors, "Errors on the files that cache downloaded chunks. After an error the cache uses memory instead for a minute.")
 }

@@ -58,7 +58,7 @@ func (c *clusterOptions) flagSet() *pflag.FlagSet {
 	fs.SortFlags = false
 	fs.StringVar(&c.raftAddr, "raft-addr", defaultRaftAddr, "address of the cluster port, host:port: metadata and replication between the nodes; 0.0.0.0:port opens it to other machines")
 	fs.StringVar(&c.raftAdvertisedAddr, "raft-advertised-addr", "", "host:port where the other nodes reach the cluster port (default: --raft-addr; if that is a wildcard, the advertised host or the host name)")
-	fs.StringVar(&c.peers, "peers", "", "the other nodes as \"2@host:port,3@host:port\": all initial nodes for --bootstrap, some members for --join, afterwards only hints; may include this node")
+	fs.StringVar(&c.peers, "peers", "", "the other nodes as \"2@host:port,3@host:port\": all initial nodes for --bootstrap, some members for --join; at later starts only hints; may include this node")
 	fs.BoolVar(&c.bootstrap, "bootstrap", false, "form a new cluster with the --peers; ignored once the data directory belongs to a cluster")
 	fs.BoolVar(&c.join, "join", false, "join a running cluster as a non-voter; ignored once the data directory belongs to a cluster")
 	fs.StringVar(&c.secretFile, "cluster-secret-file", "", "`file` with the shared secret that authenticates nodes to each other; must not be world-readable")

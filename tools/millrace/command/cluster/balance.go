@@ -20,12 +20,15 @@ func newClusterBalance(c *clusterClient) *cobra.Command {
 	var dryRun, stop bool
 	cmd := &cobra.Command{
 		Use: "balance", Short: "Even out bytes, traffic, replicas and leaderships over the nodes and their disks", Args: cli.NoArgs,
-		Long: `Even out the nodes by share of disk, produce rate, outgoing rate, replicas and leaders, and the disks of each node by share of
-disk and produce rate. The command also spreads partitions over racks and relieves filling disks. It works in every
-millrace.balance.mode, and on a standalone broker with several disks. It ends when every figure is within 10% of its mean, or
-says what stays uneven and why. Ctrl-C ends the waiting, not the moves: --stop does that.
+		Long: `Move replicas and leaders to even out the cluster. Between nodes, the command evens out the used share of the disks, the
+produce rate, the outgoing rate, and the numbers of replicas and leaders. Between the disks of a node, it evens out their used
+share and produce rate. It also spreads partitions over racks, and moves replicas off disks that are filling up.
 
-Last, the command reorders followers, so that the other nodes share the leaderships of a node that fails. That copies nothing.
+The command works in every millrace.balance.mode, and on a standalone broker with several disks. It ends when every figure is
+within 10% of its mean, or says what stays uneven and why. Ctrl-C only ends the waiting. To cancel the moves, use --stop.
+
+Last, the command reorders the followers in each list of replicas, so that the leaderships of a failed node would be spread
+over the other nodes. This step copies no data, and is skipped if auto.leader.rebalance.enable is false.
 
 --dry-run changes nothing. It prints each disk before and after, the moves with their reasons, and the bytes to copy.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -23,8 +23,9 @@ import (
 func NewDiskCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "disk", GroupID: cli.GroupMachine, Short: "List the data directories of a broker, empty one, or give up a lost one", RunE: cli.NeedSubcommand,
-		Long: `A broker uses every directory of log.dirs, or of a repeated --data-dir. One of them is its home: it has the folder raft with
-the metadata, and the table of all directories. These commands take the home as --data-dir.`,
+		Long: `Manage a broker's data directories, which log.dirs or a repeated --data-dir names. One of them is the home directory: it
+holds the metadata (in the folder raft) and the list of all data directories. Pass the home directory to these commands as
+--data-dir.`,
 	}
 	given := &cli.PathList{Paths: []string{server.DefaultDataDir}}
 	cmd.PersistentFlags().Var(given, "data-dir", "the broker's home directory, or all its data directories")
@@ -184,9 +185,10 @@ func writeLoss(ctx context.Context, w io.Writer, home string, d *format.TableDir
 func newDiskAdopt(given *cli.PathList) *cobra.Command {
 	return &cobra.Command{
 		Use: "adopt", Short: "Keep the other data directories of a node whose home is lost", Args: cli.NoArgs,
-		Long: `Keep the other data directories of a cluster's node whose home directory is lost. Name each of them with --data-dir. The node
-is then replaced as if it had lost everything: "millrace cluster remove", and a start with --join, with these directories and
-an empty one, which becomes the new home. The kept replicas count as out of sync, and copy only what they lack.
+		Long: `Keep the other data directories of a cluster's node whose home directory is lost. Name each of them with --data-dir. Then
+replace the node as if it had lost everything: run "millrace cluster remove NODE", and start the node with --join. Give it
+the kept directories and an empty one, which becomes the new home. The kept replicas count as out of sync, and copy only what
+they lack.
 
 A standalone broker cannot do this: its topics were in the lost metadata.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

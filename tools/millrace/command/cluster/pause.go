@@ -45,8 +45,9 @@ func newClusterPause(c *clusterClient) *cobra.Command {
 	var flags pauseFlags
 	cmd := &cobra.Command{
 		Use: "pause", Short: "Stop repair, relief, drains and balance for a while", Args: cli.NoArgs,
-		Long: `Start no move for a while, and hold the copying of those that the controller has begun. Reassignments of operators go on, and
-so do replicas that catch up after a restart. The time until a repair keeps running.`,
+		Long: `Pause the controller's moves of replicas: it starts no new move, and its running moves stop copying. Reassignments that an
+operator has started continue, and replicas still catch up after a restart. The time for which a node is down still counts
+toward millrace.balance.repair.ms.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			until, err := flags.send(cmd, c, "pause", nil)
 			switch {
@@ -68,8 +69,8 @@ func newClusterMaintenance(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "maintenance NODE", Short: "Move the leaderships off a node and postpone its repair, for a while", Args: cli.Exactly(1),
 		Long: `Prepare a node for work that may take longer than millrace.balance.repair.ms. Its leaderships move to other nodes, it gets no new
-replicas, and its replicas are not rebuilt elsewhere. The controller cancels its moves to the node. The command waits until
-the node leads only partitions that have no other replica in sync.`,
+replicas, and its replicas are not rebuilt elsewhere. The controller cancels the moves that it has started to this node. The
+command waits until the node leads only partitions that have no other replica in sync.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := nodeArgument(args[0])
 			if err != nil {

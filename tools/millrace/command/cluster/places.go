@@ -130,8 +130,9 @@ are empty for a node that does not respond.`,
 func newClusterMoves(c *clusterClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "moves", Short: "Show the running moves with their reasons, and what cannot move", Args: cli.NoArgs,
-		Long: `Show the replicas that are moving between nodes or disks. REASON is repair, drain, relief, racks, balance, or operator for a
-reassignment that a command or Kafka's tools have begun. The lines after the table say what should move and does not.`,
+		Long: `Show the replicas that are moving between nodes or disks. REASON is repair, drain, relief (of a filling disk), racks,
+balance, or operator (a reassignment that a command or Kafka's tools have started). The lines after the table name the moves
+that are due but cannot be made.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := c.moveState(cmd.Context())
 			if err != nil {

@@ -22,9 +22,9 @@ func newClusterStatus(c *clusterClient) *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the nodes, the controller, and partitions that are offline or under-replicated", Args: cli.NoArgs,
-		Long: `Show the nodes of a cluster, its controller, and the state of its partitions. Problems follow the table, on lines
-that begin with "!". The line "the cluster survives" names the nodes and racks of which one may fail without stopping the
-quorum, a partition or acks=all. The admin page shows the same lines.
+		Long: `Show the nodes of a cluster, its controller, and the state of its partitions. Problems follow the table, on lines that begin with "!".
+The line "the cluster survives" names nodes and racks. Any one of them may fail without stopping the quorum, a partition or acks=all.
+The admin page shows the same lines.
 
 STATE     live; fenced (the node sends no heartbeats, is starting, or its disk failed, so it leads no partition);
           stopping or stopped (controlled shutdown); absent (never started); unreachable (the node does not respond, and there

@@ -41,9 +41,9 @@ func newTierClaim(c *clusterClient) *cobra.Command {
 	var q admin.TierClaimRequest
 	cmd := &cobra.Command{
 		Use: "claim", Short: "Make this cluster the owner of the store", Args: cli.NoArgs,
-		Long: `Make this cluster the owner of the store. A cluster stops its uploads and deletions when another cluster has written to the store,
-or when its own metadata has gone back, as after cluster recover. Run this command when you are sure that no other cluster still needs
-the store. It refuses while another cluster seems to be running.`,
+		Long: `Make this cluster the owner of the store. A cluster stops its uploads and deletions when another cluster has written to the store, or
+when its own metadata has gone back to an older state, as after millrace cluster recover. Run this command when you are sure that no
+other cluster still needs the store. It refuses while another cluster seems to be running.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var answer admin.TierClaimAnswer
 			if err := c.patiently().post(cmd.Context(), "tier/claim", q, &answer); err != nil {
@@ -102,7 +102,7 @@ If objects are missing or damaged, it names their offsets and changes nothing. W
 	}
 	cmd.Flags().IntVar(&q.ReplicationFactor, "replication-factor", 0, "replicas of each partition (default: as before, but at most the number of brokers)")
 	cmd.Flags().BoolVar(&q.Force, "force", false, "restore even if the old cluster has written to the store in the last minutes, or if objects are missing")
-	cmd.Flags().BoolVar(&q.KeepGaps, "keep-gaps", false, "keep the offsets of every missing object that an intact one follows; consumers stop there until it is back")
+	cmd.Flags().BoolVar(&q.KeepGaps, "keep-gaps", false, "with --force: leave a gap for every missing object that an intact one follows; consumers stop at a gap until the object is back")
 	cmd.Flags().BoolVar(&q.DryRun, "dry-run", false, "show what would be restored and what is missing, and change nothing")
 	c.json(cmd)
 	return cmd

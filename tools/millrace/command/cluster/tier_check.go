@@ -44,7 +44,7 @@ The exit code is 1 if anything is wrong.`,
 		},
 	}
 	cmd.Flags().BoolVar(&q.Deep, "deep", false, "download all objects and verify their checksums")
-	cmd.Flags().BoolVar(&q.Quick, "quick", false, "upload no large object, and only look whether the store lists the objects")
+	cmd.Flags().BoolVar(&q.Quick, "quick", false, "skip the large upload, and check only that the store lists each object, without reading its index")
 	c.json(cmd)
 	return cmd
 }

@@ -27,9 +27,10 @@ func newClusterVerify(c *clusterClient) *cobra.Command {
 		Long: `Read all replicas from their disks now, or those of some topics or of one node. Damaged records are healed from another
 replica or from the object store. The brokers do the same in the background once a week. It also works on a standalone broker.
 
-It then compares the replicas that are in sync: their log starts, unless retention explains a difference, and in compacted
-topics the offset of each key's newest value. It does not compare other records, keys that are written meanwhile, replicas
-that are out of sync, or the object store. Beyond 800,000 keys in a partition it compares a random part of them.
+The command then compares the in-sync replicas of each partition. They must have the same log start offset, unless retention
+explains the difference. In compacted topics, each key's newest value must also have the same offset. If a partition has more
+than 800,000 keys, a random sample of them is compared. The command does not compare other records, keys that are written
+during the check, replicas that are out of sync, or the object store.
 
 The check yields to producers. It goes on if the command is interrupted, until --cancel or the next check on the same node.
 The exit code is 0 if all records were read, none is damaged any more and no replicas disagree, and otherwise 1.`,

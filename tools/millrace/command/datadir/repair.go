@@ -37,13 +37,13 @@ Corrupt batches are removed, unless the WAL has a copy. All other records keep t
 checkpoint is rebuilt from the segments. Replaced files are moved to the folder set-aside in the data directory, which you can delete
 afterwards. Rewriting a segment needs as much free space as the segment has.
 
-The damaged segments of a partition with other replicas are left as they are, because the running cluster heals them. If no replica has
-the damaged batches, --only-copy removes them. With --truncate, or after damage in the WAL, the replica ends at the damage and fetches the
-rest from the leader. The node leaves the ISR of repaired partitions. A partition without another in-sync replica has no leader until
-"millrace topic elect-leader TOPIC --unclean".
+The command leaves the damaged segments of a replicated partition as they are, because the running cluster heals them. If no replica
+has an intact copy of the damaged batches, --only-copy removes these batches. With --truncate, or after damage in the WAL, the replica
+is truncated at the damage and later fetches the rest from the leader. The node leaves the ISR of repaired partitions. A partition
+without another in-sync replica has no leader until you run "millrace topic elect-leader TOPIC --unclean".
 
-If partitions are named, the damaged segments of the others are left as they are, and the command refuses to give up the last copy of
-their records. Without names, --only-copy applies to every damaged partition, also to those that other replicas could heal.
+If you name partitions, the command leaves the damaged segments of all other partitions as they are, and refuses to discard the last
+copy of their records. If you name none, --only-copy applies to every damaged partition, even to those that other replicas could heal.
 
 If both copies of the metadata are damaged, a cluster's node gets it from the other nodes at its next start. A standalone broker gets its
 topics back from their logs, without settings, users and ACLs.`,
@@ -58,8 +58,8 @@ topics back from their logs, without settings, users and ACLs.`,
 		},
 	}
 	cmd.Flags().BoolVar(&l.accept, "accept-loss", false, "make the repair: records that cannot be verified are lost")
-	cmd.Flags().BoolVar(&l.onlyCopy, "only-copy", false, "no other replica has the records after the damage: keep them")
-	cmd.Flags().BoolVar(&l.truncate, "truncate", false, "other replicas have all records: end this one at the damage")
+	cmd.Flags().BoolVar(&l.onlyCopy, "only-copy", false, "keep the records after the damage, because no other replica has them")
+	cmd.Flags().BoolVar(&l.truncate, "truncate", false, "truncate this replica at the damage, because other replicas have all records")
 	cmd.Flags().Int32Var(&l.nodeID, "node-id", -1, "node id, if the directory has lost it")
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "print JSON")
 	return cmd

@@ -140,9 +140,12 @@ LAG is the number of records that the group has not read. AGE is the age of the 
 the topic. The total of each group is printed on standard error, so that the table has only partitions. With --json every
 object has its group's total_lag instead.
 
-A further line, or lost in JSON, counts the records that were deleted before the group read them. They are part of LAG.
-So are the records behind a transaction that has been open for 10 seconds, which read_committed consumers cannot read yet. A
-further line names that transaction, as do held, held_by and held_by_producer in JSON. It needs the same permission as AGE.`,
+LAG includes two kinds of records that the group cannot read. Each kind gets a further line, or fields in JSON:
+
+  - Records that were deleted before the group read them (lost in JSON).
+  - Records behind a transaction that has been open for 10 seconds or more, which read_committed consumers cannot read yet. The
+    line names the transaction (held, held_by and held_by_producer in JSON). Showing these records needs the same permission as
+    AGE.`,
 		Args: func(cmd *cobra.Command, names []string) error {
 			if all == (len(names) > 0) {
 				return cli.Usagef("group describe takes either the names of groups or --all")

@@ -34,10 +34,12 @@ func newGroupReset(o *connect.ClientOptions) *cobra.Command {
 --to takes start, end, an offset, +N or -N from the committed offset, a time ('2026-01-31 12:00 UTC', or @1769860800000 in
 milliseconds), or an age (15m, 7d). An offset that a partition does not have becomes its start or its end.
 
---from-file takes the table that this command or group describe has printed, or the CSV of kafka-consumer-groups.sh --export. Of this
-command's table it uses the column TO. With --undo it uses FROM, and deletes the offsets that the group did not have before. Another
-table needs the columns TOPIC, PARTITION and TO or OFFSET, and GROUP if it has several groups. A table that can be read in two
-ways is refused.`,
+--from-file takes one of these files, and refuses a table whose columns are ambiguous:
+
+  - The table that this command has printed. The offsets come from its column TO. With --undo they come from FROM, and the command
+    deletes the offsets that the group did not have before.
+  - The table of millrace group describe, or the CSV of kafka-consumer-groups.sh --export.
+  - Another table with the columns TOPIC, PARTITION and either TO or OFFSET. A table with several groups also needs GROUP.`,
 		Example: `  millrace group reset-offsets billing --to 2h
   millrace group reset-offsets billing --topic payments:1,3 --to +1 --execute > reset.txt
   millrace group reset-offsets billing --from-file reset.txt --undo --execute`,

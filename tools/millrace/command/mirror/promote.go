@@ -16,10 +16,14 @@ func newMirrorPromote(c *mirrorClient) *cobra.Command {
 	var promote mirrorapi.Promote
 	cmd := &cobra.Command{
 		Use: "promote NAME", Short: "Switch mirrored topics over, so that they take writes", Args: cli.Exactly(1),
-		Long: `Switch topics over: they become ordinary topics, with all that the source had. The switch takes all chosen topics or none, and
-producers wait meanwhile. It is refused while producers write straight to the source, a transaction is open there, or a
-chosen topic cannot be copied with its retention, compaction and limits. It is also refused until a copy that has skipped
-compacted offsets has been compared with the source. The command names all else that stays behind at the source.
+		Long: `Switch mirrored topics over to this cluster: they become ordinary topics, with all records that the source had. Either all chosen
+topics are switched or none, and producers wait meanwhile. The command refuses to switch while:
+
+  - producers write directly to the source, or a transaction is open there;
+  - a chosen topic cannot be copied with its retention, compaction and limits;
+  - a partition is unverified: its copy has skipped compacted offsets, and has not been compared with the source yet.
+
+The command lists everything else that stays behind at the source.
 
 --accept-loss forces the switch without asking the source, for a source that is gone. Records that were not copied are lost, open
 transactions are aborted, and new records get offsets far above the source's.`,

@@ -33,7 +33,8 @@ func newMirrorStart(c *mirrorClient) *cobra.Command {
 		Long: `Start copying from a source. NAME is yours to choose. For a mirror that exists, the command changes what the flags name and
 keeps the rest. The source may be a backup of this cluster that runs at other addresses: the mirror then restores --topics.
 
-The command reads --from-config, and the stores and the keytab that it names, on this machine. The brokers keep their content and never show it.`,
+The command reads --from-config on this machine, with the keystore, truststore and keytab that the file names. The brokers store the
+content of these files and never show it.`,
 		Example: `  millrace mirror start old --from kafka1:9092 --dry-run
   millrace mirror start old --from kafka1:9092 --from-config client.properties --forward --access
   millrace mirror start old --topics 'orders*,!orders-test' --max-rate 50MB/s`,
@@ -62,9 +63,9 @@ The command reads --from-config, and the stores and the keytab that it names, on
 	fs.StringSliceVar(&o.topics, "topics", nil, "topics to copy: names with * and ?, or !name to exclude; a running mirror adds them (default: all but __* and those of Confluent's brokers)")
 	fs.BoolVar(&o.forward, "forward", false, "send what producers write here to the source, so that they can move one by one")
 	fs.BoolVar(&o.access, "access", false, "copy ACLs and quotas too")
-	fs.StringVar(&o.since, "since", "", "begin at this `time`, such as 7d or 2026-01-31; not in compacted topics or those that appear later, and never above a group's offset")
+	fs.StringVar(&o.since, "since", "", "copy from this `time` on (7d, 2026-01-31), or from a group's offset if that is earlier; ignored for compacted topics and those created later")
 	fs.StringVar(&o.maxRate, "max-rate", "", "highest `rate` of the copy for all brokers together, such as 50MB/s; 0 removes the limit")
-	fs.BoolVar(&o.acceptLoss, "accept-loss", false, "let the stopped partitions of --topics go on, and drop what the source has lost")
+	fs.BoolVar(&o.acceptLoss, "accept-loss", false, "resume the stopped partitions of --topics, and drop the records that the source has lost")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "change nothing: show what would be copied, and what is in the way")
 	return cmd
 }

@@ -23,11 +23,11 @@ func newMirrorStatus(c *mirrorClient) *cobra.Command {
 		Use: "status [NAME]", Short: "Show how far the copy is, and what needs a decision", Args: cli.AtMost(1),
 		Long: `Show the topics of one mirror or of all, and what needs a decision.
 
-BEHIND is the time since a topic last had all that the source showed, LAG the number of offsets that it lacks, and LEFT an estimate of
-the time to catch up. WRITERS AT THE SOURCE counts the producers of the last minute that have not moved.
+BEHIND is the time since a topic was last caught up with the source, LAG the number of offsets that it lacks, and LEFT an estimate of
+the time to catch up. WRITERS AT THE SOURCE counts the producers that have written directly to the source in the last minute.
 
---offsets prints lines of group, topic, partition and offset, for kafka-consumer-groups.sh --reset-offsets --from-file. It has the
-groups that have moved here. The offsets at which topics were promoted appear as the group NAME-switch.`,
+--offsets prints lines of group, topic, partition and offset, for kafka-consumer-groups.sh --reset-offsets --from-file. The lines
+cover the groups that have moved to this cluster. The offsets at which topics were promoted appear as the group NAME-switch.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			resp, err := c.call(cmd.Context(), mirrorapi.Request{Mirror: strings.Join(args, ""), Status: &inquiry})
 			if err != nil {

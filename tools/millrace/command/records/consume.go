@@ -49,17 +49,18 @@ func NewConsumeCommand() *cobra.Command {
 record or of a header, is in base64, and "key_encoding" or "value_encoding" beside it is "base64".
 
 With --schema-registry, %k and %v print Avro, Protobuf and JSON Schema as JSON, and --format json adds "value_json" and
-"value_schema", and the same for the key. A value that does not fit is marked with @note or @unknown. What cannot be decoded is
-printed raw, with a note. The exit code is 1 if nothing was decoded because the registry denies access.
+"value_schema", and the same for the key. A field that does not fit its schema is marked with @note or @unknown. What cannot be
+decoded is printed raw, with a note. The exit code is 1 if nothing was decoded because the registry denies access.
 
 Partitions that are added meanwhile are read from their start. The deletion of a topic ends the command, unless only a pattern
 selects it and other topics are left.
 
 --from and --until take start, end, an offset, -N for N offsets before the end, a time ('2026-01-31 12:00 UTC', or @1769860800000
 in milliseconds), or an age (15m, 7d). --until +N is N offsets after --from. --until is exclusive, and each partition is read at most
-to its current end. With --until the default of --from is start. Timestamps can be out of order, so if --until is a time, each
-partition is read to its end, and the records of other times are left out. With --assume-ordered or --group it is read only up to
-the first record at or after that time.
+to its current end. With --until the default of --from is start.
+
+Timestamps can be out of order. So if --until is a time, the command reads each partition to its end, and prints only the records
+within the time range. With --assume-ordered or --group it stops at the first record at or after that time.
 
 A group continues at its committed offsets: --from applies only to partitions without one. With --group or --share a record counts
 as consumed once it is written to the output. A program such as head reads more of a pipe than it shows: use --max instead.`,
@@ -92,7 +93,7 @@ as consumed once it is written to the output. A program such as head reads more 
 	cmd.Flags().AddFlagSet(cli.WithEnvironment(registryOptions.Flags()))
 	cmd.Flags().StringVarP(&c.from, "from", "o", "end", "where to start: start, end, an offset, -N before the end, a time or an age")
 	cmd.Flags().StringVar(&c.until, "until", "", "where to stop, exclusive: end, an offset, +N, -N, a time or an age")
-	cmd.Flags().BoolVar(&c.assumeOrdered, "assume-ordered", false, "stop at the first record at or after the time of --until: faster, but misses later ones with earlier timestamps")
+	cmd.Flags().BoolVar(&c.assumeOrdered, "assume-ordered", false, "stop at the first record at or after the time of --until; faster, but misses out-of-order records after it")
 	cmd.Flags().BoolVar(&c.fromBeginning, "from-beginning", false, "the same as --from start")
 	cmd.Flags().Int64VarP(&c.count, "max", "n", 0, "stop after this many records (0: never)")
 	cmd.Flags().BoolVarP(&c.exitAtEnd, "exit-at-end", "e", false, "stop at the current end offsets")

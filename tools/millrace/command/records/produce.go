@@ -22,18 +22,20 @@ func NewProduceCommand() *cobra.Command {
 	p := new(producer)
 	cmd := &cobra.Command{
 		Use: "produce TOPIC [RECORD...]", GroupID: cli.GroupClient, Short: "Write records: the arguments, whole files, or the lines of the input",
-		Long: `Write records: the arguments, whole files, or the lines of the input. A line that cannot be read, or that is larger than the
-topic's max.message.bytes allows, ends the command after the lines before it were written. So does a record that the broker rejects.
-Lines end with LF or CR LF, and in text without any LF with CR. With --key-separator or JSON, blank lines are skipped.
+		Long: `Write records: the arguments, whole files, or the lines of the input. The command stops at a line that it cannot read, that exceeds
+the topic's max.message.bytes, or that the broker rejects. The lines before that one are written. Lines end with LF or CR LF, or with
+CR if the text has no LF at all. With --key-separator or JSON, blank lines are skipped.
 
-With --format json each line is an object with "value" and optionally "key", "headers", "timestamp" and "partition". The output
-of consume --format json is written back byte for byte, with its timestamps and partitions. The output of kcat -J is accepted, too.
-A value that is an object or a number is written as its JSON text. A --file then has such lines, or one object in any layout.
-An exported record that exceeds max.message.bytes is compressed until it fits, whatever --compression says.
+With --format json each line is an object with "value" and optionally "key", "headers", "timestamp" and "partition". A value that is
+an object or a number is written as its JSON text. A --file holds such lines, or a single object that may span several lines.
+
+The output of consume --format json is written back byte for byte, with its timestamps and partitions. The output of kcat -J is
+accepted, too. If a record of such an export exceeds max.message.bytes, the command tries to make it fit with zstd or gzip, whatever
+--compression says.
 
 If the lines come from a topic with another number of partitions, --partition -1 places the records by key, as Java's producer does.
-For a topic whose producers use librdkafka's default partitioner, write --partitioner crc32. Without these flags a notice says if the
-lines put keys into other partitions than producers would.`,
+For a topic whose producers use librdkafka's default partitioner, write --partitioner crc32. Without these flags, the command prints
+a notice if the lines put keys into other partitions than producers would.`,
 		Example: `  millrace produce orders 'first record' 'second record'
   millrace produce orders --key customer-7 -H source=web '{"total": 12}'
   millrace produce orders --file order.json
@@ -44,7 +46,7 @@ lines put keys into other partitions than producers would.`,
 	}
 	p.client.Register(cmd)
 	p.input.register(cmd.Flags())
-	cmd.Flags().StringArrayVar(&p.files, "file", nil, "write this whole `file` as one record (-: the input), or with --json its lines; may be repeated")
+	cmd.Flags().StringArrayVar(&p.files, "file", nil, "write this whole `file` as one record, or with --json each of its lines as a record; - is standard input; may be repeated")
 	cmd.Flags().StringVar(&p.delimiter, "delimiter", "", `text that ends a record of the input, instead of a line's end; with escapes such as \n and \x00`)
 	cmd.Flags().StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	cmd.Flags().BoolVarP(&p.verbose, "verbose", "v", false, "print the partition and offset of every record")

@@ -53,7 +53,7 @@ func (in *produceInput) register(fs *pflag.FlagSet) {
 	fs.StringVar(&in.separator, "key-separator", "", `text between the key and the value of a line; \t is a tab`)
 	fs.BoolVar(&in.tombstones, "tombstones", false, "write an empty value as null, which deletes its key from a compacted topic")
 	fs.StringArrayVarP(&in.headerFlags, "header", "H", nil, "header `key=value` of every record; may be repeated")
-	fs.Int32VarP(&in.partition, "partition", "p", anyPartition, "partition of every record (-1: by key, or spread, also if a JSON line names one)")
+	fs.Int32VarP(&in.partition, "partition", "p", anyPartition, "partition of every record; -1 places records by key or spreads them, and if given, overrides the partitions in JSON lines")
 	fs.StringVar(&in.hashName, "partitioner", "murmur2", "place all records by this `hash` of the key: murmur2 (Java), crc32 (librdkafka) or fnv1a (Sarama)")
 }
 

@@ -20,9 +20,9 @@ func newTopicAddPartitions(o *connect.ClientOptions) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use: "add-partitions TOPIC...", Short: "Raise the number of partitions", Args: cli.AtLeast(1),
-		Long: `Raise the number of partitions. That cannot be undone. Stored records stay where they are, but producers then send most keys
-to another partition. In a compacted topic, a key's new values and tombstones no longer replace its old value. The command warns of that,
-and --dry-run does so before anything is changed.`,
+		Long: `Raise the number of partitions. That cannot be undone. Stored records stay where they are, but producers then send most keys to another
+partition. In a compacted topic, the new values and tombstones of such a key do not replace its old value. The command warns of this
+after the change. To see the warning first, use --dry-run.`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			if total <= 0 {
 				return cli.Usagef("--partitions N is missing: write the new total number of partitions")

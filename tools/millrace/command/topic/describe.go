@@ -26,7 +26,7 @@ func newTopicDescribe(o *connect.ClientOptions) *cobra.Command {
 acks=all. ELR lists the eligible leader replicas: they have left the ISR, and still have every
 acknowledged record. OFFLINE lists the replicas on unreachable nodes. EPOCH is the leader epoch. LEADER is -1 if there is no leader.
 PROMISE is flushed if records are on disk before they are acknowledged, and cached if they are only in memory by then (write.caching).
-It needs the permission DescribeConfigs. millrace config describe topic:NAME shows the settings.
+That column needs the permission DescribeConfigs. millrace config describe topic:NAME shows the settings.
 ` + selection.PatternsHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.Client(cmd.Context(), func(ctx context.Context, client *kgo.Client) error {

@@ -28,7 +28,8 @@ func newTopicReassign(o *connect.ClientOptions) *cobra.Command {
 		Use: "reassign TOPIC", Short: "Move the replicas of partitions to other nodes", Args: cli.Exactly(1),
 		Long: `Move the replicas of partitions to other nodes. The first node of each list is the preferred leader. With --replicas the
 command starts a reassignment; without it, it lists the reassignments in progress. --cancel reverts those.
-Run "millrace cluster verify" before you give a partition fewer replicas: only damage that is known makes the cluster refuse that.
+Run "millrace cluster verify" before you give a partition fewer replicas. The cluster refuses a change that would
+leave only damaged replicas, but it must know of the damage first.
 
 --wait shows the bytes copied, the rate and the time left until the topic has no reassignment in progress. Ctrl-C ends the
 waiting, not the reassignment.`,
@@ -205,7 +206,8 @@ With --all, do so for all topics.
 are LOST, even if they were acknowledged. Restart one of those replicas instead if you can. A replica that is still copying the
 partition again may lack nearly all records; "millrace cluster status" names such replicas.
 
-In a topic with write.caching, --unclean also ends the wait for in-sync replicas that have not returned from a crash.`,
+After a crash of all its in-sync replicas, a partition with write.caching waits until all of them are back. --unclean ends
+that wait, too.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			how, what := kadm.ElectPreferredReplica, "all topics"
 			if unclean {

@@ -36,9 +36,9 @@ Without --rate it is a closed loop: --concurrency tasks on one client, each wait
 the next. With --rate it is an open loop: records are sent when they are due, and latency counts from that
 moment. --verify reads every acknowledged record back at its acknowledged offset.
 
-The result begins with the promise that was measured: records were flushed before their acknowledgement, cached (only in
-memory by then), or not acknowledged. It ends with what limited the run, and the evidence: the client, the network, an
-event loop, the flush, the disk's bandwidth or a follower.`,
+The result begins with the durability that was measured: records were flushed (on disk when acknowledged), cached (only
+in memory when acknowledged), or not acknowledged. It ends with the evidence for what limited the run: the client, the
+network, an event loop (a network thread of the broker), the flush, the disk's bandwidth or a follower.`,
 		Example: `  millrace bench --duration 30 --concurrency 128 --message-size 256
   millrace bench --rate 20000 --message-size 1024 --partitions 16 --json result.json
   millrace bench --topic cached --write-caching
@@ -114,10 +114,10 @@ event loop, the flush, the disk's bandwidth or a follower.`,
 	fs.Int16VarP(&o.Replicas, "replication-factor", "r", 0, "replicas of the topic when it is created (0: the broker's default)")
 	fs.BoolVar(&o.WriteCaching, "write-caching", false, "create the topic with write.caching=true, so that records are acknowledged from memory")
 	fs.VarP(&duration, "duration", "d", "measured time: 30, 30s or 5m")
-	fs.VarP(&warmup, "warmup", "w", "load before that without measuring")
+	fs.VarP(&warmup, "warmup", "w", "how long to run the load before the measurement begins")
 	fs.IntVarP(&o.Concurrency, "concurrency", "c", 128, "tasks of the closed loop, all on one client")
 	fs.IntVar(&o.Clients, "clients", 1, "clients that the tasks share")
-	fs.BoolVar(&o.Stream, "stream", false, "one task that does not wait: --concurrency records are under way, and the client fills its batches")
+	fs.BoolVar(&o.Stream, "stream", false, "send from one task that does not wait, with --concurrency records in flight, so that the client fills its batches")
 	fs.Float64Var(&o.Rate, "rate", 0, "records a second: an open loop (0: closed loop)")
 	fs.VarP(&size, "message-size", "s", "bytes of a record's value")
 	fs.BoolVar(&o.JSON, "json-values", false, "fill values with JSON text, which can be compressed, instead of random bytes")
@@ -125,15 +125,15 @@ event loop, the flush, the disk's bandwidth or a follower.`,
 	fs.StringVar(&acks, "acks", "all", "0, 1 or all")
 	fs.Var(&linger, "linger", "how long the client waits for more records before it sends: 5, 5ms")
 	fs.Var(&batch, "batch", "largest batch in bytes (0: the client's default, 1 MB; with --raw one record)")
-	fs.IntVar(&inflight, "inflight", 0, "requests under way a connection, with --raw or when not idempotent (0: 5; with --raw 1)")
+	fs.IntVar(&inflight, "inflight", 0, "requests in flight on each connection, with --raw or without --idempotent (0: 5; with --raw 1)")
 	fs.BoolVar(&o.Idempotent, "idempotent", false, "idempotent producer")
 	fs.StringVar(&o.Compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	fs.IntVar(&o.Consumers, "consumers", 1, "readers, each of which reads everything")
-	fs.BoolVar(&o.Raw, "raw", false, "leave the client library out: --concurrency connections, pre-encoded requests, --inflight on each")
+	fs.BoolVar(&o.Raw, "raw", false, "use no client library: send pre-encoded requests on --concurrency connections, with --inflight requests on each")
 	fs.IntVar(&o.Threads, "threads", 1, "with --raw: threads that share the connections")
 	fs.IntVar(&o.Topics, "topics", 1, "with --raw: topics to write to; the others are called TOPIC-1 and so on")
 	fs.IntVar(&o.BatchRecords, "batch-records", 0, "with --raw: records of a batch, in place of --batch")
-	fs.IntVar(&o.RequestPartitions, "request-partitions", 0, "with --raw: batches of a request, at most one for each partition; a connection then writes to all of its broker")
+	fs.IntVar(&o.RequestPartitions, "request-partitions", 0, "with --raw: batches in a request, at most one per partition; each connection then writes to all partitions its broker leads")
 	fs.IntVar(&o.Headers, "headers", 0, "with --raw: headers of a record")
 	fs.StringVar(&o.Replay, "replay", "", "with --raw: send the oldest 64 MiB of this `topic`'s batches again and again")
 	fs.BoolVar(&o.Verify, "verify", false, "read every acknowledged record back at its offset afterwards")

@@ -29,11 +29,14 @@ func NewClientsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clients [TOPIC...]", GroupID: cli.GroupMigration, Short: "Show who loads the cluster, and the quota that would limit each",
 		SuggestFor: []string{"consumers", "readers", "top", "connections"},
-		Long: `Watch all clients of a running cluster for some seconds, and list them, the heaviest first. A request weighs as much as 8 KiB.
-DISK is the part of OUT that came from files or the object store. THROTTLED is the time that quotas let the client wait, and HELD
-the time that it waited in favour of other clients. With topics, only their clients are listed. The command exits with 1 if a
-node could not be watched; fenced nodes lead nothing and are left out. It connects like millrace producers, and needs the same
-permission: Alter on the cluster.`,
+		Long: `Watch all clients of a running cluster for some seconds, and list them, the busiest first. For this order, each request counts as
+8 KiB of traffic. If you name topics, only their clients are listed.
+
+DISK is the part of OUT that came from files or the object store. THROTTLED is the share of the time for which quotas delayed the
+client, and HELD the share for which the broker delayed it in favour of other clients.
+
+The command exits with 1 if a node could not be watched. Fenced nodes lead no partitions and are left out. The command connects
+like millrace producers, and needs the same permission: Alter on the cluster.`,
 		Example: "  millrace clients\n  millrace clients orders --duration 30 -b broker1:9092",
 		RunE: func(cmd *cobra.Command, topics []string) error {
 			if err := clients.CheckLength(time.Duration(duration)); err != nil {

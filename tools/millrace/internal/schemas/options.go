@@ -44,7 +44,7 @@ func (o *Options) Flags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("schemas", pflag.ContinueOnError)
 	flags.StringVar(&o.address, addressFlag, "", "`URL` of a schema registry, to show Avro, Protobuf and JSON Schema records as JSON")
 	flags.StringVar(&o.configFile, configFlag, "", "`file` with "+addressSetting+", "+userInfoSetting+" and "+settingPrefix+"ssl.truststore.location")
-	flags.BoolVar(&o.valuesOnly, valuesFlag, false, "leave keys raw, such as numbers that only look like the id of a schema")
+	flags.BoolVar(&o.valuesOnly, valuesFlag, false, "decode only values with the schema registry, not keys: a numeric key can look like a schema id")
 	return flags
 }
 
