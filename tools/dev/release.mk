@@ -78,7 +78,7 @@ fuzz: ## Run every fuzz test for TIME.
 	@dirs=$$($(GO) list -f '{{.Dir}}' $(PKGS)) && tools/dev/fuzz.sh "$$dirs" env $(TEST) -fuzztime $(TIME)
 
 chaos-clients:
-	cd tools/test/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload || echo "SKIPPED: the load on librdkafka cannot be built"
+	@cd tools/test/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload || echo "SKIPPED: the load on librdkafka cannot be built"
 
 chaos: build chaos-clients ## Kill a broker under load for DURATION and check every record. ARGS=-power cuts the power instead (root).
 	$(RUNGO) ./tools/test/chaos -crash -rate 1000 -bin $(BIN) -duration $(DURATION) $(ARGS)
