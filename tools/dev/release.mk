@@ -74,8 +74,9 @@ nightly-seeds nightly-fuzz:
 grids:
 	@tools/dev/grids.sh env $(TEST) -count=1 -timeout 2h ./broker/replica/admission
 
+# By default Go minimizes each new input for up to a minute, which would use up a short TIME.
 fuzz: ## Run every fuzz test for TIME.
-	@dirs=$$($(GO) list -f '{{.Dir}}' $(PKGS)) && tools/dev/fuzz.sh "$$dirs" env $(TEST) -fuzztime $(TIME)
+	@dirs=$$($(GO) list -f '{{.Dir}}' $(PKGS)) && tools/dev/fuzz.sh "$$dirs" env $(TEST) -fuzztime $(TIME) -fuzzminimizetime 100x
 
 chaos-clients:
 	@cd tools/test/compat && CGO_ENABLED=1 $(GO) build -o $(CURDIR)/bin/rdkafkaload ./rdkafkaload || echo "SKIPPED: the load on librdkafka cannot be built"

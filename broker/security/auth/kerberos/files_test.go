@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"millrace/internal/testkit/must"
+	"millrace/internal/textfile"
 )
 
 func TestKeytabsThatCannotServe(t *testing.T) {
@@ -113,13 +114,17 @@ func TestClientsWithoutCredentials(t *testing.T) {
 func FuzzFiles(f *testing.F) {
 	f.Add(keytabOf(entry{broker, 3, keyOf(18, 'K')}, entry{broker, 2, keyOf(23, 'R')}))
 	f.Add([]byte("include a\n[realms]\nA =\n{\nkdc* = \"a\"\n}*\n}\n[domain_realm]\n.a = A"))
+	f.Add([]byte("\xc3="))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		ring, err := parseKeyring(content, broker)
 		if err == nil && (describe(ring.usable) == "" || slices.ContainsFunc(ring.usable, func(k versionedKey) bool { return checkKey("", k.key) != nil })) {
 			t.Errorf("%+v", ring)
 		}
 		var s ticketSource
-		wantError(t, "profile", parseProfile("krb5.conf", string(content), func(r relation) { s.conf = append(s.conf, r) }, func(string, bool) error { return nil }), "")
+		err = parseProfile("krb5.conf", string(content), func(r relation) { s.conf = append(s.conf, r) }, func(string, bool) error { return nil })
+		if err != nil && textfile.Check(textfile.Decode(content)) == nil {
+			t.Errorf("a profile that is text was refused: %v", err)
+		}
 		s.config()
 	})
 }
