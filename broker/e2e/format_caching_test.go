@@ -52,11 +52,12 @@ func TestDirectoryWithDeferredFlushesIsServed(t *testing.T) {
 	}
 }
 
-// startGolden runs a broker on the directory "a" of an archive, and keeps its records however old they grow.
+// startGolden runs a broker on the directory "a" of an archive, and keeps its records and offsets however old they grow.
 func startGolden(t *testing.T, name string) *testcluster.Broker {
 	dir := t.TempDir()
 	testcluster.Unpack(t, "../testdata/"+name+".tgz", dir)
-	b, _ := testcluster.StartBroker(t, filepath.Join(dir, "a"), testcluster.With(t, "millrace.shards", "1", "log.retention.ms", "-1"))
+	b, _ := testcluster.StartBroker(t, filepath.Join(dir, "a"), testcluster.With(t, "millrace.shards", "1",
+		"log.retention.ms", "-1", "offsets.retention.minutes", "2147483647"))
 	return b
 }
 
