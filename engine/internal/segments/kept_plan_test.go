@@ -266,3 +266,39 @@ func TestTheMemoryFollowsTheReadsAndTheMachine(t *testing.T) {
 		t.Errorf("%d idle slabs stay", len(memory.slabs))
 	}
 }
+
+func TestTheMemoryGrowsWhileAHangingDiskHoldsAllOfIt(t *testing.T) {
+	memory := newMemory(slabBytesMax, 2*slabBytesMax, func() int64 { return 1 << 30 })
+	memory.growth.tending = true // no timer runs
+	asked, responds := make(chan struct{}), make(chan struct{})
+	noteAsked := sync.OnceFunc(func() { close(asked) })
+	hanging := newRig(t, 1, func(o *Options) {
+		open := o.OpenDirect
+		o.Memory, o.OpenDirect = memory, func(path string, flag int) (disk.File, error) {
+			if flag == os.O_RDONLY {
+				noteAsked()
+				<-responds
+			}
+			return open(path, flag)
+		}
+	})
+	healthy, _ := countingRig(t, 1, memory)
+	hanging.keep(20, 250<<10)
+	healthy.keep(8, 250<<10)
+	var stuck sync.WaitGroup
+	defer stuck.Wait()
+	defer close(responds)
+	stuck.Go(func() {
+		hanging.kept.Load([]Wanted{{List: hanging.lists[0], UpTo: 20, MaxBytes: slabBytesMax}}, slabBytesMax, slabBytesMax).Release()
+	})
+	<-asked
+
+	c := healthy.consumer(0)
+	if got := c.fetch(1 << 20); got != 1 {
+		t.Fatalf("a fetch has got %d batches, so the hanging disk does not hold all slabs", got)
+	}
+	memory.adjust()
+	if got := c.fetch(1 << 20); got != 4 {
+		t.Errorf("with %d slabs a fetch of the healthy disk has got %d batches, want 4", len(memory.slabs), got)
+	}
+}

@@ -230,6 +230,7 @@ func (m *ReadMemory) slabFor(n int) *slab {
 	}
 	if mem == nil {
 		if mem = m.evict(func(*slab) bool { return true }); mem == nil {
+			m.growth.short = true // the reads of a disk that hangs may never release theirs
 			return nil
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"millrace/engine/disk"
 )
 
-// Beyond its least size a ReadMemory grows in the background, while reads evict each other and the machine has room. New pages cost up to
-// thirty times as much in a virtual machine as on bare metal, so the growth is limited by the time that it takes.
+// Beyond its least size a ReadMemory grows in the background, while the machine has room and reads evict each other or find all slabs in use.
+// New pages cost up to thirty times as much in a virtual machine as on bare metal, so the growth is limited by the time that it takes.
 
 const (
 	tendPeriod = 200 * time.Millisecond
@@ -26,11 +26,11 @@ const (
 
 // growth is what a ReadMemory knows of its need for more slabs. ReadMemory.mu guards it.
 type growth struct {
-	evictedTo     map[keptKey]int64 // the highest start of an evicted extent
-	evicts, again bool              // since the last call of tend
-	read          int               // bytes in that time
-	tending       bool
-	credit        time.Duration // for new pages; only tend uses it
+	evictedTo    map[keptKey]int64 // the highest start of an evicted extent
+	short, again bool              // since the last call of tend
+	read         int               // bytes in that time
+	tending      bool
+	credit       time.Duration // for new pages; only tend uses it
 }
 
 func (g *growth) noteEvicted(extents []*extent) {
@@ -38,7 +38,7 @@ func (g *growth) noteEvicted(extents []*extent) {
 		g.evictedTo = make(map[keptKey]int64)
 	}
 	for _, x := range extents {
-		g.evictedTo[x.file], g.evicts = max(g.evictedTo[x.file], x.from), true
+		g.evictedTo[x.file], g.short = max(g.evictedTo[x.file], x.from), true
 	}
 }
 
@@ -66,7 +66,7 @@ func (m *ReadMemory) tend() {
 func (m *ReadMemory) adjust() {
 	g, spare := &m.growth, m.spare()-spareMin
 	m.mu.Lock()
-	evicts, hurries, limit := g.evicts, g.again && g.read < slowBytes, min(max(m.bytes()+spare, m.least), m.most)
+	short, hurries, limit := g.short, g.again && g.read < slowBytes, min(max(m.bytes()+spare, m.least), m.most)
 	room := limit - m.bytes()
 	for _, s := range m.slabs {
 		if s.idle += tendPeriod; s.used {
@@ -76,9 +76,9 @@ func (m *ReadMemory) adjust() {
 	m.mu.Unlock()
 	m.free(func(s *slab) bool { return m.bytes() > limit || s.idle > slabKept && !s.used })
 	m.mu.Lock()
-	g.evicts, g.again, g.read = false, false, 0
+	g.short, g.again, g.read = false, false, 0
 	m.mu.Unlock()
-	if evicts {
+	if short {
 		share := time.Duration(growShare)
 		if hurries {
 			share = hurryShare
