@@ -174,6 +174,7 @@ func TestCheckProducedRefusesWhatOnlyBrokersWrite(t *testing.T) {
 		"offset gap":                     func(h *Header) { h.LastOffsetDelta = 2 },
 		"control":                        func(h *Header) { h.Attributes |= attrControl },
 		"producer without sequence":      func(h *Header) { h.ProducerID = 1 },
+		"negative producer id":           func(h *Header) { h.ProducerID, h.BaseSequence = -5, 0 },
 		"transactional without producer": func(h *Header) { h.Attributes |= attrTransactional },
 	} {
 		h := ok

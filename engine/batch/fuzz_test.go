@@ -85,7 +85,7 @@ func FuzzRecords(f *testing.F) {
 		}
 		// The stream sees the same records as the reader, which has all of them in memory.
 		newest, bad, err := Inspect(b, &anyRecord, limit)
-		if (err == nil && bad == nil) != (whole && int64(r.Header().LastOffsetDelta)+1 == int64(n)) && n > 0 {
+		if (err == nil && bad == nil) != (whole && last == n-1) && n > 0 { // CheckProduced compares that with the header's last offset
 			t.Fatalf("inspection says %v, %v; the walk ended after %d with %v", bad, err, n, r.err)
 		}
 		// A limit that is far away takes another way through some codecs.

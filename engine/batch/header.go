@@ -216,6 +216,8 @@ func (h *Header) CheckProduced() error {
 		return fmt.Errorf("%w: %d records, last offset delta %d", ErrCount, h.NumRecords, h.LastOffsetDelta)
 	case h.IsControl():
 		return fmt.Errorf("%w: clients may not write control batches", ErrControl)
+	case h.ProducerID < NoProducerID: // release 0.8.0 does not start with the state of such a producer
+		return fmt.Errorf("%w: negative producer id %d", ErrRecord, h.ProducerID)
 	case h.HasProducer() && h.BaseSequence < 0:
 		return fmt.Errorf("%w: producer id %d with sequence %d", ErrRecord, h.ProducerID, h.BaseSequence)
 	case h.IsTransactional() && !h.HasProducer():

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-
-	"millrace/engine/batch"
 )
 
 // ErrCorrupt is wrapped by every error of Decode.
@@ -91,7 +89,8 @@ func (e *entry) appendTo(b []byte) []byte {
 // IsPlain reports whether every version can read the encoded state b.
 func IsPlain(b []byte) bool { return len(b) == 0 || b[0] == versionPlain }
 
-// Decode decodes what AppendTo wrote, all of b.
+// Decode decodes what AppendTo wrote, all of b. It takes any producer id, epoch, sequence and timestamp, because clients
+// choose them, and a stored batch must never keep the broker from starting.
 func Decode(b []byte) (*State, error) {
 	if len(b) < headSize || b[0] != versionPlain && b[0] != versionEnded {
 		return nil, fmt.Errorf("%w: not version %d or %d", ErrCorrupt, versionPlain, versionEnded)
@@ -103,16 +102,14 @@ func Decode(b []byte) (*State, error) {
 	}
 	s := &State{entries: make(map[int64]*entry, count)}
 	entries := make([]*entry, 0, count)
-	last := batch.NoProducerID
-	for range count {
+	for i := range count {
 		e := new(entry)
 		if b, err = e.decode(b); err != nil {
 			return nil, err
 		}
-		if e.producerID <= last {
-			return nil, fmt.Errorf("%w: producer %d after %d", ErrCorrupt, e.producerID, last)
+		if i > 0 && e.producerID <= entries[i-1].producerID {
+			return nil, fmt.Errorf("%w: producer %d after %d", ErrCorrupt, e.producerID, entries[i-1].producerID)
 		}
-		last = e.producerID
 		s.put(e)
 		entries = append(entries, e)
 		if e.txnFirstOffset >= 0 {
@@ -202,7 +199,7 @@ func (e *entry) decode(b []byte) (rest []byte, err error) {
 			lastSeq:     int32(binary.BigEndian.Uint32(b[16:])),
 			offsetDelta: int32(binary.BigEndian.Uint32(b[20:])),
 		}
-		if t.offsetDelta < -1 || t.offsetDelta < 0 && i > 0 || t.firstOffset() < 0 || t.lastSeq < batch.NoSequence || i > 0 && t.firstOffset() <= e.batch(i-1).lastOffset {
+		if t.offsetDelta < -1 || t.offsetDelta < 0 && i > 0 || t.firstOffset() < 0 || i > 0 && t.firstOffset() <= e.batch(i-1).lastOffset {
 			return nil, fmt.Errorf("%w: producer %d, batch %d", ErrCorrupt, e.producerID, i)
 		}
 		*e.batch(i) = t

@@ -303,6 +303,33 @@ func roundTrip(tb testing.TB, s *State) *State {
 	return decoded
 }
 
+// Followers and mirrors apply batches that Check has not seen.
+func TestTheStateOfAnyHeadersCanBeDecoded(t *testing.T) {
+	ids := rapid.SampledFrom([]int64{math.MinInt64, -5, batch.NoProducerID, 0, math.MaxInt64})
+	rapid.Check(testseed.Rapid(t), func(t *rapid.T) {
+		s, end := New(), int64(0)
+		for range rapid.IntRange(1, 20).Draw(t, "batches") {
+			h := by(ids.Draw(t, "id"), data(end, rapid.Int16().Draw(t, "epoch"), rapid.Int32().Draw(t, "sequence"), rapid.Int32Range(1, 9).Draw(t, "records")))
+			h.MaxTimestamp, end = rapid.Int64().Draw(t, "timestamp"), h.NextOffset()
+			switch rapid.IntRange(0, 3).Draw(t, "kind") {
+			case 0:
+				s.Apply(h)
+			case 1:
+				s.Apply(transactional(h))
+			case 2:
+				s.ApplyControl(h, batch.Abort, rapid.Int32().Draw(t, "coordinator epoch"))
+			case 3:
+				s.Apply(h)
+				s.TruncateTo(h.BaseOffset)
+				end = h.BaseOffset
+			}
+			if _, err := Decode(s.AppendTo(nil)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
 // twin is Kafka's rules written down as plainly as possible: every batch is kept for ever and
 // searched.
 type twin struct {
