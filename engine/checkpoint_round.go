@@ -20,7 +20,7 @@ import (
 // Invariant: a WAL file is used again only when a durable checkpoint covers all its records.
 
 // roundLogsMax bounds how many logs share one frame. Fewer do when their entries are large (format.FrameBytesTarget),
-// because no opening reads a frame of more than frameBytesMax.
+// because an opening reads each frame into memory.
 const roundLogsMax = 256
 
 // round covers every log whose oldest uncovered record is at or below limit, and those whose

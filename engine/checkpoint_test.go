@@ -194,8 +194,7 @@ func TestWALGenerationsAreNeverReused(t *testing.T) {
 	}
 }
 
-// TestFramesStayReadable: logs share a frame, but one of more than frameBytesMax would pass for a torn one at the next opening, and producers can make a
-// log's entry large.
+// TestFramesStayReadable: logs share a frame, but an opening reads each frame into memory, and producers can make a log's entry large.
 func TestFramesStayReadable(t *testing.T) {
 	t.Parallel()
 	e, logs, _ := smallDisk(t, 1<<40, 4)

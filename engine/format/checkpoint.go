@@ -20,7 +20,6 @@ const (
 	checkpointVersion   = 1
 	CheckpointHeadBytes = 64
 	FrameHeadBytes      = 64
-	frameBytesMax       = 256 << 20
 	FrameBytesTarget    = 4 << 20
 
 	// FeatureEnded is set in checkpoints whose entries may have markers that are not settled (producer.State.Remembers). Versions
@@ -112,7 +111,7 @@ func peekFrame(b []byte) (h FrameHead, ok bool) {
 	h.Generation = le.Uint64(b[48:])
 	h.Length = le.Uint32(b[56:])
 	h.Count = le.Uint32(b[60:])
-	return h, h.Length <= frameBytesMax && uint64(h.Count)*entryBytesMin <= uint64(h.Length)
+	return h, uint64(h.Count)*entryBytesMin <= uint64(h.Length)
 }
 
 // checkFrame verifies head and payload.

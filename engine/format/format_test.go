@@ -74,3 +74,12 @@ func TestCommitsCountInOnePlace(t *testing.T) {
 		}
 	}
 }
+
+// One log's entry has all its aborted transactions, however many there are.
+func TestAFrameMayHaveAnyLength(t *testing.T) {
+	head := make([]byte, FrameHeadBytes)
+	(&FrameHead{Length: 1 << 30, Count: 1}).Put(head)
+	if h, ok := peekFrame(head); !ok || h.Length != 1<<30 {
+		t.Errorf("the head is %+v, and valid: %t", h, ok)
+	}
+}
