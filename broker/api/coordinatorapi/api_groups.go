@@ -3,9 +3,11 @@ package coordinatorapi
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"millrace/broker/coordinator/group"
+	"millrace/broker/coordinator/group/record"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/request"
 	"millrace/broker/security/acl"
@@ -35,8 +37,13 @@ func (h *Handlers) onGroupToken(token *groupCall, id *string, refusal kmsg.Respo
 	})
 }
 
+// clientOf returns a client whose id is UTF-8 and fits into a record. A byte that is not UTF-8 becomes three.
 func clientOf(rc *request.Context) group.Client {
-	return group.Client{ID: printable.Valid(rc.ClientID), Host: rc.ClientHost}
+	id := printable.Valid(rc.ClientID)
+	if len(id) > record.StringBytesMax {
+		id = strings.ToValidUTF8(id[:record.StringBytesMax], "")
+	}
+	return group.Client{ID: id, Host: rc.ClientHost}
 }
 
 // JoinGroup passes the request to the group's coordinator.

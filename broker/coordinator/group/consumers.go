@@ -109,7 +109,7 @@ func (s *Machine) consumerHeartbeat(st *consumer.Step, c Client, req *kmsg.Consu
 	switch {
 	case req.MemberEpoch > 0: // the group has expired or has become classic; the member must join again
 		return nil, &consumer.Refusal{Code: errcode.UnknownMemberID, Message: fmt.Sprintf("Member %.60s is not a member of group %.60s.", req.MemberID, req.Group)}
-	case req.MemberEpoch < 0 || s.shares[req.Group] != nil:
+	case req.MemberEpoch < 0 || s.groups[req.Group] == nil && s.anyGroup(req.Group) != nil:
 		return nil, s.notAConsumerGroup(req.Group)
 	}
 	old := s.groups[req.Group]

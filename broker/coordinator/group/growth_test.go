@@ -178,6 +178,16 @@ func TestSubscriptionsHaveALimit(t *testing.T) {
 	w.shareBeat(errcode.InvalidRequest, "queue", "c", 0, "other")
 }
 
+func TestTopicNamesMustFitIntoARecord(t *testing.T) {
+	w := newShareWorld(t)
+	longest := strings.Repeat("x", stringBytesMax)
+	w.reader("g", "a", longest).wantBeat(errcode.None)
+	w.reader("g", "b", longest+"x").wantBeat(errcode.InvalidRequest)
+	w.checkLog()
+	w.shareBeat(errcode.None, "queue", "a", 0, longest)
+	w.shareBeat(errcode.InvalidRequest, "queue", "b", 0, longest+"x")
+}
+
 // readers returns a topology whose subtopologies all read one topic.
 func readers(subtopologies int, topic string) *kmsg.StreamsGroupHeartbeatRequestTopology {
 	t := kmsg.NewStreamsGroupHeartbeatRequestTopology()

@@ -1,7 +1,9 @@
 package group
 
 import (
+	"millrace/broker/protocol/errcode"
 	"slices"
+	"strings"
 	"testing"
 	"unicode/utf8"
 )
@@ -34,4 +36,9 @@ func TestAGroupIsFoundByBothFormsOfItsID(t *testing.T) {
 	if got, want := listedIDs([]string{"a\xff", other, latin, "g"}), []string{"a\uFFFD", other, latin, "g"}; !slices.Equal(got, want) {
 		t.Errorf("listed %q, want %q", got, want)
 	}
+}
+
+func TestAnInstanceIDMustFitIntoARecordAsUTF8(t *testing.T) {
+	w := newWorld(t)
+	w.wantJoin(w.join("g", instance(strings.Repeat("\xff", 11_000))), errcode.InvalidRequest)
 }

@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/coordinator/group/record"
 	"millrace/broker/protocol/errcode"
+	"millrace/internal/printable"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -106,7 +107,7 @@ func joinFitsRecord(rc Client, req *kmsg.JoinGroupRequest) bool {
 	const uuidBytes = 40 // at least the length of the suffix of new member ids
 	longest := max(len(rc.ID)+uuidBytes, len(rc.Host), len(req.MemberID), len(req.ProtocolType))
 	if req.InstanceID != nil {
-		longest = max(longest, len(*req.InstanceID)+uuidBytes)
+		longest = max(longest, len(printable.Valid(*req.InstanceID))+uuidBytes) // see newMemberID
 	}
 	for i := range req.Protocols {
 		longest = max(longest, len(req.Protocols[i].Name))

@@ -387,3 +387,14 @@ func TestHeartbeatsThatNoStreamsGroupTakes(t *testing.T) {
 		t.Errorf("%d records", len(w.log))
 	}
 }
+
+func TestAConsumerCannotTakeTheIDOfAStreamsGroup(t *testing.T) {
+	w := newStreamsWorld(t)
+	a := w.runner("a", "p")
+	a.wantBeat(errcode.None)
+	w.reader("app", "n", "t").wantBeat(errcode.GroupIDNotFound)
+	a.wantBeat(errcode.None)
+	a.leave()
+	w.reader("app", "n", "t").wantBeat(errcode.GroupIDNotFound) // as in Kafka, also while the group is empty
+	w.checkLog()
+}

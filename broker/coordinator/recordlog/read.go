@@ -11,10 +11,8 @@ import (
 	"millrace/engine/batch"
 )
 
-const (
-	readBytes            = 1 << 20   // bytes read from a log at a time
-	maxUncompressedBytes = 256 << 20 // largest uncompressed size of a batch
-)
+// readBytes is how much is read from a log at a time.
+const readBytes = 1 << 20
 
 // Read implements coordinator.Log.
 func (l *Log) Read(visit func(r coordinator.Record, offset int64)) error {
@@ -69,7 +67,7 @@ func (l *Log) Read(visit func(r coordinator.Record, offset int64)) error {
 
 // visitBatch calls visit with the records of a batch from an offset on.
 func visitBatch(rd *batch.Reader, raw []byte, h *batch.Header, from int64, visit func(coordinator.Record, int64)) error {
-	if err := rd.Reset(raw, maxUncompressedBytes); err != nil {
+	if err := rd.Reset(raw, batch.NoLimit); err != nil {
 		return err
 	}
 	var producer *coordinator.Producer

@@ -48,6 +48,8 @@ func Check(req *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) *Refusal
 		return refuse(errcode.InvalidRequest, "GroupId can't be empty.")
 	case long(req.Group) || long(req.MemberID) || req.InstanceID != nil && long(*req.InstanceID) || req.RackID != nil && long(*req.RackID):
 		return refuse(errcode.InvalidRequest, "An id is longer than %d bytes.", record.StringBytesMax)
+	case slices.ContainsFunc(req.SubscribedTopicNames, long):
+		return refuse(errcode.InvalidRequest, "A topic name is longer than %d bytes.", record.StringBytesMax)
 	case empty(req.InstanceID):
 		return refuse(errcode.InvalidRequest, "InstanceId can't be empty.")
 	case empty(req.RackID):

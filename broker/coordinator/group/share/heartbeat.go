@@ -34,6 +34,8 @@ func Check(req *kmsg.ShareGroupHeartbeatRequest) *consumer.Refusal {
 		return refuse(errcode.InvalidRequest, "RackId can't be empty.")
 	case long(req.GroupID) || long(req.MemberID) || req.RackID != nil && long(*req.RackID):
 		return refuse(errcode.InvalidRequest, "An id is longer than %d bytes.", record.StringBytesMax)
+	case slices.ContainsFunc(req.SubscribedTopicNames, long):
+		return refuse(errcode.InvalidRequest, "A topic name is longer than %d bytes.", record.StringBytesMax)
 	case req.MemberEpoch == joins && len(req.SubscribedTopicNames) == 0:
 		return refuse(errcode.InvalidRequest, "SubscribedTopicNames must be set in first request.")
 	case len(req.SubscribedTopicNames) > topicset.NamesMax:
