@@ -1,11 +1,12 @@
 package group
 
 import (
-	"millrace/broker/protocol/errcode"
 	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"millrace/broker/protocol/errcode"
 )
 
 func TestMemberIDsAreUTF8(t *testing.T) {
