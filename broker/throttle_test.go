@@ -293,9 +293,10 @@ func produceAllocations(t *testing.T, b *testcluster.Broker) (measure func() flo
 		}
 	}
 	return func() float64 {
-		least := testing.AllocsPerRun(20, roundTrip)
-		for range 24 { // the broker does other things beside, and on a busy machine more of them fall into one run
-			least = min(least, testing.AllocsPerRun(20, roundTrip))
+		// The process does other things beside, so the least count is that of the request alone.
+		least := testing.AllocsPerRun(1, roundTrip)
+		for range 250 {
+			least = min(least, testing.AllocsPerRun(1, roundTrip))
 		}
 		return least
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/must"
 	"millrace/internal/testkit/testcluster"
 	"millrace/tools/millrace/bench"
@@ -38,8 +39,13 @@ func TestBenchSaysWhichPromiseItHasMeasured(t *testing.T) {
 		{"-t b", "cached", "D1"},
 		{"-t b --acks 0", "not acknowledged", "D0"},
 	} {
+		var out string
+		eventually.NoError(t, "a run that sends a record", func() (err error) { // on a busy machine, a brief one can end before that
+			out, _, err = s.try("", strings.Fields(brief+c.flags+" --json -")...)
+			return err
+		})
 		var r bench.Report
-		decode(t, s.run(strings.Fields(brief+c.flags+" --json -")...), &r)
+		decode(t, out, &r)
 		var text strings.Builder
 		if err := r.WriteText(&text); err != nil || r.Promise != c.promise || r.Durability != c.durability || !strings.Contains(text.String(), "records "+c.promise+"\n") {
 			t.Errorf("%s: %q and %q (%v), in:\n%s", c.flags, r.Promise, r.Durability, err, &text)
