@@ -149,6 +149,7 @@ func (c *txnClient) begin() {
 			if code == codeNone {
 				p := r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0]
 				at, code = max(p.Offset, 0), p.ErrorCode
+				c.w.tracef("node %d tells client %d (%s) the offset %d: %d", n.id, c.number, c.id, at, code)
 			}
 			answer(code)
 		})
@@ -246,8 +247,16 @@ func (c *txnClient) commitOffset() {
 	t := kmsg.NewTxnOffsetCommitRequestTopic()
 	t.Topic, t.Partitions = "input", append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
-	sent := c.w.now
-	c.request(c.t.offsets, func(n *node, answer func(int16)) { n.commitOffset(version, req, answer) }, func(code int16) {
+	sent, x := c.w.now, c.x
+	c.request(c.t.offsets, func(n *node, answer func(int16)) {
+		// Under the older protocol, no broker can tell a late request from one of a later transaction in the same epoch.
+		if !c.newer && c.x != x && c.x != nil && c.x.offset > 0 && c.epoch == req.ProducerEpoch {
+			c.w.tracef("the late offset %d of client %d (%s) vanishes", p.Offset, c.number, c.id)
+			return
+		}
+		n.commitOffset(version, req, answer)
+	}, func(code int16) {
+		c.w.tracef("client %d (%s, %d/%d) asked to commit the offset %d: %d", c.number, c.id, c.producer, c.epoch, c.x.offset, code)
 		if c.x.kept = code == codeNone; c.x.kept {
 			c.accepted("offset", sent)
 		}
