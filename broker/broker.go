@@ -108,7 +108,7 @@ type Broker struct {
 	failure   atomic.Pointer[error] // the error sent to failed
 	failOnce  sync.Once
 	cancel    context.CancelFunc
-	tickers   sync.WaitGroup
+	tickers   tickers
 	closeOnce sync.Once
 	closeErr  error
 
@@ -169,7 +169,7 @@ func (b *Broker) start(ctx context.Context) error {
 	}
 	b.telemetry = telemetry.NewReceiver(telemetry.Options{Now: b.now, MaxBytes: b.conf.TelemetryMaxBytes()})
 	var err error
-	if b.logins, err = listener.OpenLogins(b.workers.Context(), b.listenerOptions(), func() *raft.Image { return b.meta.Image() }, &b.tickers); err != nil {
+	if b.logins, err = listener.OpenLogins(b.workers.Context(), b.listenerOptions(), func() *raft.Image { return b.meta.Image() }, &b.tickers.WaitGroup); err != nil {
 		return err
 	}
 	b.producerMemory.open(b.conf, m)
@@ -404,7 +404,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		b.endWaits()
 		errs = append(errs, b.drain(ctx))
 	}
-	b.cancel()
+	b.tickers.end(b.cancel)
 	if b.dirs != nil {
 		defer time.AfterFunc(fullDiskPatience, b.dirs.EndWaits).Stop()
 	}
