@@ -12,7 +12,7 @@ type tickers struct {
 	mu sync.Mutex // orders start and end
 }
 
-// start runs f in the background. Nobody waits for it if ctx has ended already.
+// start runs f in the background. The shutdown does not wait for f if ctx has ended already.
 func (t *tickers) start(ctx context.Context, f func(context.Context)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
