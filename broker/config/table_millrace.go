@@ -4,7 +4,7 @@ package config
 var millraceSettings = []Setting{
 	{
 		Name: "millrace.admin.address", Type: String, Default: "127.0.0.1:9644", Valid: addressOrOff(),
-		Doc: "Address of the admin HTTP server (/metrics, /healthz, /readyz, /cluster, /debug/pprof). \"off\" disables it. The server has no login. If the broker has an authorizer, or a listener with TLS or SASL, this address serves only /metrics, /healthz, /readyz, and the problems and charts of the admin page. Metrics that name topics, groups or clients then need the token in --metrics-token-file, and the other paths are available through admin.sock in the data directory.",
+		Doc: "Address of the admin HTTP server (/metrics, /healthz, /readyz, /cluster, /debug/pprof). \"off\" disables it. The server has no authentication. If the broker has an authorizer, or a listener with TLS or SASL, this address serves only /metrics, /healthz, /readyz, and the problems and charts of the admin page. Metrics that name topics, groups or clients then need the token in --metrics-token-file, and the other paths are available through admin.sock in the data directory.",
 	},
 	{
 		Name: "millrace.audit.file", Type: String, Unset: true,
