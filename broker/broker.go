@@ -92,6 +92,7 @@ type Broker struct {
 	workers      *request.Workers
 	loaders      *request.Workers
 	stagers      *request.Workers // wait until the engine can copy a large batch
+	tickers      *request.Workers // background work, which other nodes may cause even during a shutdown
 	checkers     *check.Pool
 	checkTurns   []check.Turn // by event loop
 
@@ -108,7 +109,6 @@ type Broker struct {
 	failure   atomic.Pointer[error] // the error sent to failed
 	failOnce  sync.Once
 	cancel    context.CancelFunc
-	tickers   tickers
 	closeOnce sync.Once
 	closeErr  error
 
@@ -131,7 +131,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{
 		opts: o, log: o.Logger, now: o.Now, clock: request.NewClock(o.Now), nodeID: o.NodeID, conf: membership.Config(o.Config, o.Cluster),
 		workers: request.NewWorkers(run, workersMax), loaders: request.NewWorkers(run, loadersMax),
-		stagers:      request.NewWorkers(run, 64),
+		stagers: request.NewWorkers(run, 64), tickers: request.NewWorkers(run, workersMax),
 		certificates: certwatch.New(o.Logger, o.Cluster), applied: view.NewApplied(), acls: request.NewAuthorizer(o.Logger, o.Now),
 		failed: make(chan error, 1), cancel: cancel, healer: new(heal.Healer),
 		expired: deletionlog.New(o.Logger, "retention deleted records"), trimmed: deletionlog.New(o.Logger, "a client deleted records"),
@@ -169,7 +169,7 @@ func (b *Broker) start(ctx context.Context) error {
 	}
 	b.telemetry = telemetry.NewReceiver(telemetry.Options{Now: b.now, MaxBytes: b.conf.TelemetryMaxBytes()})
 	var err error
-	if b.logins, err = listener.OpenLogins(b.workers.Context(), b.listenerOptions(), func() *raft.Image { return b.meta.Image() }, &b.tickers.WaitGroup); err != nil {
+	if b.logins, err = listener.OpenLogins(b.listenerOptions(), func() *raft.Image { return b.meta.Image() }, b.tickers); err != nil {
 		return err
 	}
 	b.producerMemory.open(b.conf, m)
@@ -185,8 +185,7 @@ func (b *Broker) start(ctx context.Context) error {
 	if err := b.openMeta(ctx, sizes); err != nil {
 		return err
 	}
-	b.tickers.Add(1)
-	go b.tick()
+	b.tickers.Await(b.tick)
 	b.net.Start()
 	b.serving.Store(true)
 	return nil
@@ -260,11 +259,11 @@ func (b *Broker) openMeta(ctx context.Context, sizes config.Sizes) error {
 	}
 	b.followSubscriptions(nil, img)
 	b.meta.Updates(b.follow)
-	b.tickers.Go(func() { b.mirrors.Run(b.workers.Context()) })
-	b.tickers.Go(func() { b.tier.Run(b.workers.Context(), b.partitions) })
-	b.tickers.Go(func() { b.overview.WatchTransactions(b.workers.Context()) })
-	b.tickers.Go(func() { b.healer.Run(b.workers.Context()) })
-	b.tickers.Go(func() { b.certificates.Run(b.workers.Context(), b.now) })
+	b.tickers.Await(b.mirrors.Run)
+	b.tickers.Await(func(ctx context.Context) { b.tier.Run(ctx, b.partitions) })
+	b.tickers.Await(b.overview.WatchTransactions)
+	b.tickers.Await(b.healer.Run)
+	b.tickers.Await(func(ctx context.Context) { b.certificates.Run(ctx, b.now) })
 	if err := b.member.Enter(ctx); err != nil {
 		return err
 	}
@@ -303,14 +302,13 @@ func (b *Broker) applyIndex(index uint64) {
 }
 
 // tick runs the timers of the coordinators and of member, and expires quotas and referrals.
-func (b *Broker) tick() {
-	defer b.tickers.Done()
+func (b *Broker) tick(ctx context.Context) {
 	t := cadence.NewTicker(50 * time.Millisecond) // the timers' own clock
 	defer t.Stop()
 	sharing := newSharingWatch(b.conf, b.log, b.admission)
 	for {
 		select {
-		case <-b.workers.Context().Done():
+		case <-ctx.Done():
 			return
 		case <-t.C:
 			b.coordinators.Tick()
@@ -404,7 +402,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		b.endWaits()
 		errs = append(errs, b.drain(ctx))
 	}
-	b.tickers.end(b.cancel)
+	b.cancel()
 	if b.dirs != nil {
 		defer time.AfterFunc(fullDiskPatience, b.dirs.EndWaits).Stop()
 	}

@@ -38,7 +38,7 @@ func (b *Broker) newMember() membership.Member {
 		Loop:             func() *replication.Loop { return b.replicationLoop },
 		Admission:        func() *admission.Admission { return b.admission },
 		Clients:          func() int { return int(b.net.Stats().Conns) },
-		Go:               func(f func(context.Context)) { b.tickers.start(b.workers.Context(), f) },
+		Go:               b.tickers.Await,
 	})
 }
 

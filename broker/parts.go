@@ -57,7 +57,7 @@ func (b *Broker) openHandlers(img *raft.Image) {
 	b.logins.Tokens = delegation.New(delegation.Options{
 		NodeID: b.nodeID, Settings: b.conf.DelegationTokens(), Logger: b.log, Now: b.now, View: b.view, Meta: b.meta, Authorizer: b.acls, Workers: b.workers,
 	})
-	b.tickers.Go(func() { b.logins.Tokens.Run(b.workers.Context()) })
+	b.tickers.Await(b.logins.Tokens.Run)
 	b.partitionAPI = partitionapi.New(partitionapi.Options{
 		Config: b.conf, Logger: b.log, View: b.view, Meta: b.meta, Partitions: b.partitions, Authorizer: b.acls, Workers: b.workers,
 		Trim: b.tier.Trim, OnDeleted: b.trimmed.Add,

@@ -1,13 +1,11 @@
 package listener
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/x509"
 	"fmt"
 	"math"
 	"runtime"
-	"sync"
 	"time"
 
 	"millrace/broker/config"
@@ -22,12 +20,12 @@ import (
 )
 
 // OpenLogins creates the SASL mechanisms and the certificate mappings of the listeners, from the node's own settings
-// file. image returns the newest metadata. The keys of token issuers are refreshed in background until run ends.
-func OpenLogins(run context.Context, o Options, image func() *raft.Image, background *sync.WaitGroup) (*Logins, error) {
+// file. image returns the newest metadata. The keys of token issuers are refreshed by background, until its context ends.
+func OpenLogins(o Options, image func() *raft.Image, background *request.Workers) (*Logins, error) {
 	l := &Logins{
 		o: o, image: image,
 		offered: map[string][]auth.Mechanism{}, mappings: map[string]*auth.Mapping{}, users: map[string]map[*netpoll.Conn]uint64{},
-		Delay: o.Config.FailedLoginDelay(), decoys: make([]byte, 32), Checkers: request.NewWorkers(run, math.MaxInt32),
+		Delay: o.Config.FailedLoginDelay(), decoys: make([]byte, 32), Checkers: request.NewWorkers(background.Context(), math.MaxInt32),
 		checking: rush.NewGate(max(1, runtime.GOMAXPROCS(0)/2)), checked: map[*netpoll.Conn]chan struct{}{},
 	}
 	_, _ = rand.Read(l.decoys)           // it never fails
@@ -45,7 +43,7 @@ func OpenLogins(run context.Context, o Options, image func() *raft.Image, backgr
 		}
 	}
 	for _, keys := range l.issuers {
-		background.Go(func() { keys.Run(run) })
+		background.Await(keys.Run)
 	}
 	return l, nil
 }
