@@ -3,7 +3,9 @@ package raft
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"reflect"
 	"slices"
 	"strings"
@@ -137,6 +139,19 @@ func TestUUIDText(t *testing.T) {
 		if got, err := base64.RawURLEncoding.DecodeString(u.String()); err != nil || !bytes.Equal(got, u[:]) || u.IsZero() {
 			t.Fatalf("%s: %x, %v", u, got, err)
 		}
+	}
+}
+
+// The version is looked at after the checksum of all bytes. A real image of this size would need three times the memory.
+func TestASnapshotOfMoreThanAGibibyteIsReadToItsEnd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs 2 GiB of memory")
+	}
+	b := make([]byte, 1<<30, 1<<30+4)
+	b[copy(b, snapshotMagic)] = snapshotVersion + 1
+	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	if _, err := readSnapshot(bytes.NewReader(b)); !errors.Is(err, ErrSnapshotVersion) {
+		t.Fatalf("got %v, want the error of its version", err)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -103,7 +104,7 @@ func (s *Stopped) read() error {
 	}
 	s.Image, s.LastTerm, s.LastIndex = newImage(), snapshot.Term, snapshot.Index
 	if snapshot.Index > 0 {
-		b, err := disk.ReadFile(s.fs, snapshotFile, 2*maxSnapshotBytes)
+		b, err := disk.ReadFile(s.fs, snapshotFile, math.MaxInt64)
 		if err != nil {
 			return fmt.Errorf("raft: %w", err)
 		}

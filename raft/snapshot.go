@@ -20,9 +20,8 @@ import (
 //	body              see appendImage
 //	crc      4 bytes  CRC-32C of everything before it, little endian
 const (
-	snapshotMagic    = "MRIMAGE"
-	snapshotVersion  = 8
-	maxSnapshotBytes = 1 << 30
+	snapshotMagic   = "MRIMAGE"
+	snapshotVersion = 8
 )
 
 // Errors of a snapshot that cannot be used.
@@ -42,17 +41,13 @@ func encodeSnapshot(m *Image) []byte {
 	return binary.LittleEndian.AppendUint32(e.b, crc32.Checksum(e.b, castagnoli))
 }
 
-// readSnapshot decodes what encodeSnapshot wrote, to the end of r.
+// readSnapshot decodes what encodeSnapshot wrote, to the end of r. The size has no limit, because an image has none.
 func readSnapshot(r io.Reader) (*Image, error) {
-	var buf bytes.Buffer // grows with the bytes read, not with a length in them
-	n, err := buf.ReadFrom(io.LimitReader(r, maxSnapshotBytes+1))
+	b, err := io.ReadAll(r)
 	if err != nil {
 		return nil, fmt.Errorf("read metadata snapshot: %w", err)
 	}
-	if n > maxSnapshotBytes {
-		return nil, fmt.Errorf("%w: more than %d bytes", ErrSnapshotDamaged, maxSnapshotBytes)
-	}
-	return decodeSnapshot(buf.Bytes())
+	return decodeSnapshot(b)
 }
 
 func decodeSnapshot(b []byte) (*Image, error) {

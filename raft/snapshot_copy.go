@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -103,7 +104,7 @@ func (s storedSnapshot) writeCopy(log *slog.Logger, keep ...string) {
 			_ = s.fs.Remove(filepath.Join(dir, name))
 		}
 	}
-	b, err := disk.ReadFile(s.fs, s.path, 2*maxSnapshotBytes)
+	b, err := disk.ReadFile(s.fs, s.path, math.MaxInt64)
 	if err == nil {
 		err = disk.WriteFileAtomic(s.fs, s.second, b)
 	}

@@ -110,7 +110,7 @@ func (n *Node) takeSnapshot() error {
 
 // read returns the content of one of the two files, if it has the size and the checksum of the snapshot.
 func (s storedSnapshot) read(path string, size uint64) ([]byte, error) {
-	b, err := disk.ReadFile(s.fs, path, 2*maxSnapshotBytes)
+	b, err := disk.ReadFile(s.fs, path, int64(size))
 	if err != nil {
 		return nil, err
 	}

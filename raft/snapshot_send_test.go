@@ -2,6 +2,7 @@ package raft
 
 import (
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -54,7 +55,7 @@ func behindSnapshot(t *testing.T) (*group, *Node) {
 func TestSnapshotThatIsDamagedWhileItsNodeRunsIsSentIntact(t *testing.T) {
 	rewrite := func(change func([]byte) []byte) func(disk.FS, string) error {
 		return func(fsys disk.FS, path string) error {
-			return disk.WriteFileAtomic(fsys, path, change(must.Get(disk.ReadFile(fsys, path, maxSnapshotBytes))))
+			return disk.WriteFileAtomic(fsys, path, change(must.Get(disk.ReadFile(fsys, path, math.MaxInt64))))
 		}
 	}
 	flip := rewrite(func(b []byte) []byte { b[len(b)-100] ^= 1; return b })
