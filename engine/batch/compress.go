@@ -75,7 +75,7 @@ func readBounded(buf []byte, r io.Reader, sizeMax int) ([]byte, error) {
 			if len(out) > sizeMax {
 				return out, ErrTooLarge
 			}
-			out = grow(out, min(max(2*cap(out), firstOutput), sizeMax+1))
+			out = grow(out, min(max(2*cap(out), firstOutput)-1, sizeMax)+1) // sizeMax may be NoLimit
 		}
 		n, err := r.Read(out[len(out):cap(out)])
 		out = out[:len(out)+n]

@@ -75,6 +75,9 @@ func TestDecompressStopsExactlyAtTheLimit(t *testing.T) {
 			if got, err := Decompress(buf, p, codec, len(src)); err != nil || !bytes.Equal(got, src) {
 				t.Errorf("%s, just enough: %d bytes, %v", name, len(got), err)
 			}
+			if got, err := Decompress(buf, p, codec, NoLimit); err != nil || !bytes.Equal(got, src) {
+				t.Errorf("%s, no limit: %d bytes, %v", name, len(got), err)
+			}
 			if _, err := Decompress(buf, p, codec, len(src)-1); !errors.Is(err, ErrTooLarge) {
 				t.Errorf("%s, one byte too few: %v", name, err)
 			}

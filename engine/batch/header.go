@@ -208,8 +208,8 @@ func (h *Header) Verify(b []byte) error {
 	return nil
 }
 
-// CheckProduced checks what only batches of a producer must fulfil: no gaps, at least one record, no control batch, and
-// a sequence if there is a producer id. (Kafka: LogValidator.validateBatch.)
+// CheckProduced checks what only batches of a producer must fulfil: no gaps, at least one record, no control batch, no
+// producer id below -1, and a sequence if there is a producer id. (Kafka: LogValidator.validateBatch.)
 func (h *Header) CheckProduced() error {
 	switch {
 	case h.NumRecords <= 0 || int64(h.NumRecords) != int64(h.LastOffsetDelta)+1:
