@@ -41,7 +41,8 @@ func encodeSnapshot(m *Image) []byte {
 	return binary.LittleEndian.AppendUint32(e.b, crc32.Checksum(e.b, castagnoli))
 }
 
-// readSnapshot decodes what encodeSnapshot wrote, to the end of r. The size has no limit, because an image has none.
+// readSnapshot decodes what encodeSnapshot wrote, to the end of r. Nothing limits the size of an image, so a node must read any
+// snapshot that it has written. The transport limits those of other nodes.
 func readSnapshot(r io.Reader) (*Image, error) {
 	b, err := io.ReadAll(r)
 	if err != nil {
