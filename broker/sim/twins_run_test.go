@@ -26,6 +26,7 @@ type trial struct {
 
 	struck           time.Duration            // the time of the event
 	outside          bool                     // the slow node had left an ISR by then
+	backlog          bool                     // it still lacked committed records of the first topic then
 	took             map[string]time.Duration // by the operations that have ended
 	lostAll, lostOne loss                     // of acks=all and of acks=1
 }
@@ -146,6 +147,10 @@ func (t *trial) slowDown() {
 	t.outside = !t.everywhere(func(p *raft.Partition) bool {
 		return !slices.Contains(p.Replicas, s.slow) || slices.Contains(p.ISR, s.slow)
 	})
+	first := w.ledger.order[0]
+	if own, other := t.slow.replica(first), t.target.replica(first); own != nil && other != nil {
+		t.backlog = own.Log().AppendedEnd() < other.HighWatermark()
+	}
 }
 
 // strike lets the event happen, and waits for its operations and for acks=all.

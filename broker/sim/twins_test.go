@@ -29,7 +29,8 @@ import (
 //   - It returns only when its disk has been adequate for the hold-down, which is within returnWindow.
 //
 // A leader that fails takes its last records of acks=1 with it in either run, and the step back changes which node leads. So after a
-// failure, such a loss may begin at most tailWindow earlier than it does without the step back.
+// failure, such a loss may begin at most tailWindow earlier than it does without the step back. While a disk that cannot carry the load
+// still writes its backlog, only the other follower can have those records, so the loss may begin when that one began to lag.
 
 var twinRounds = flag.Int("sim.twins", 4, "seeds of each second event beside a slow disk")
 
@@ -170,7 +171,11 @@ func (t twins) harm() (harm []string) {
 	if all.batches > 0 && t.off.lostAll.batches == 0 && !excused {
 		harm = append(harm, fmt.Sprintf("records of acks=all are lost: %v, and none without the step back", all))
 	}
-	excused = t.event.abrupt && one.age <= t.off.lostOne.age+tailWindow || t.event.takesISR && t.overloaded
+	tail := t.off.lostOne.age
+	if t.overloaded && t.on.backlog {
+		tail = max(tail, t.event.lead)
+	}
+	excused = t.event.abrupt && one.age <= tail+tailWindow || t.event.takesISR && t.overloaded
 	if one.batches > 0 && (t.off.lostOne.batches == 0 || t.event.abrupt) && !excused {
 		harm = append(harm, fmt.Sprintf("records of acks=1 are lost: %v, and %v without the step back", one, t.off.lostOne))
 	}
