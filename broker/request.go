@@ -58,7 +58,7 @@ func (c *call) encode(r kmsg.Response) {
 	c.meter.FailedIn(r)
 	r.SetVersion(c.version)
 	b := wire.AppendResponseHeader(make([]byte, 0, 256), c.corr, c.tagged)
-	c.body = r.AppendTo(b)
+	c.body = wire.AppendResponse(b, r)
 }
 
 // Run implements netpoll.Task. It sends the answer on the connection's loop.

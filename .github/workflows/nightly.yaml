@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x # go.mod would select 1.26.0, without the later fixes
+          go-version: 1.27.x # go.mod would select 1.27.0, without the later fixes
           check-latest: true
       - run: make nightly DURATION="$LENGTH"
         env:

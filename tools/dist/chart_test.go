@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -253,7 +253,7 @@ func TestClusterSecretNeverChanges(t *testing.T) {
 }
 
 func TestChartTakesOverAReleaseOfVersion020(t *testing.T) {
-	values, err := chartutil.ReadValuesFile("testdata/values-0.2.0.yaml")
+	values, err := common.ReadValuesFile("testdata/values-0.2.0.yaml")
 	must.OK(t, err)
 	k := newKube(t)
 	k.defaults = values

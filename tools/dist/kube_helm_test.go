@@ -8,10 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
-	"helm.sh/helm/v3/pkg/strvals"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+	"helm.sh/helm/v4/pkg/strvals"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -76,11 +77,11 @@ func (k *kube) upgradeWith(values map[string]any) error {
 	k.t.Helper()
 	chart, err := loader.Load(k.chart)
 	must.OK(k.t, err)
-	options := chartutil.ReleaseOptions{Name: k.release, Namespace: namespace, IsInstall: k.defaults == nil || k.template}
+	options := common.ReleaseOptions{Name: k.release, Namespace: namespace, IsInstall: k.defaults == nil || k.template}
 	if k.defaults != nil {
 		chart.Values = k.defaults
 	}
-	all, err := chartutil.ToRenderValues(chart, values, options, chartutil.DefaultCapabilities)
+	all, err := util.ToRenderValues(chart, values, options, common.DefaultCapabilities)
 	must.OK(k.t, err)
 	var files map[string]string
 	if k.template {
@@ -94,7 +95,7 @@ func (k *kube) upgradeWith(values map[string]any) error {
 	if err := k.apply(k.decode(files)); err != nil {
 		return err
 	}
-	k.defaults, k.notes = all["Values"].(chartutil.Values), files["millrace/templates/NOTES.txt"]
+	k.defaults, k.notes = all["Values"].(common.Values), files["millrace/templates/NOTES.txt"]
 	return nil
 }
 

@@ -5,10 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
-	"helm.sh/helm/v3/pkg/strvals"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+	"helm.sh/helm/v4/pkg/strvals"
 
 	"millrace/internal/testkit/must"
 )
@@ -33,15 +34,15 @@ func TestPodMonitorScrapesBothPagesWithTheToken(t *testing.T) {
 	render := func(set string) (string, error) {
 		k := newKube(t)
 		chart := must.Get(loader.Load(k.chart))
-		options := chartutil.ReleaseOptions{Name: k.release, Namespace: namespace, IsInstall: true}
-		files, err := engine.Render(chart, must.Get(chartutil.ToRenderValues(chart, must.Get(strvals.Parse(set)), options, chartutil.DefaultCapabilities)))
+		options := common.ReleaseOptions{Name: k.release, Namespace: namespace, IsInstall: true}
+		files, err := engine.Render(chart, must.Get(util.ToRenderValues(chart, must.Get(strvals.Parse(set)), options, common.DefaultCapabilities)))
 		return files["millrace/templates/monitor.yaml"], err
 	}
 	const secured = "clusterSecret=own,podMonitor.enabled=true,podMonitor.labels.team=ops,secure.certificates=certs"
 	if _, err := render(secured); err == nil || !strings.Contains(err.Error(), "secure.metricsToken") {
 		t.Errorf("without a token: %v", err)
 	}
-	monitor := must.Get(chartutil.ReadValues([]byte(must.Get(render(secured + ",secure.metricsToken=scrape")))))
+	monitor := must.Get(common.ReadValues([]byte(must.Get(render(secured + ",secure.metricsToken=scrape")))))
 	const (
 		token  = "map[authorization:map[credentials:map[key:token name:scrape] type:Bearer] "
 		labels = " port:admin relabelings:[map[action:replace replacement:millrace/prod/events targetLabel:job] " +

@@ -1,6 +1,7 @@
 package coordinatorapi_test
 
 import (
+	"math"
 	"reflect"
 	"strings"
 	"sync"
@@ -62,9 +63,20 @@ func TestInvalidRegularExpressionsAreRefused(t *testing.T) {
 	a := testcluster.NewCaller(t)
 	for regex, want := range map[string]string{"a)|(b": "unexpected )", strings.Repeat("a", 40000): "longer than 32767 bytes"} {
 		join := a.Valid(int16(kmsg.ConsumerGroupHeartbeat), 1).(*kmsg.ConsumerGroupHeartbeatRequest)
-		join.SubscribedTopicRegex = &regex
-		if r := a.Call(join).(*kmsg.ConsumerGroupHeartbeatResponse); r.ErrorCode != invalidRegularExpression || !strings.Contains(*r.ErrorMessage, want) {
+		join.SubscribedTopicRegex = new(testcluster.Placeholder)
+		if r := a.CallWith(join, regex).(*kmsg.ConsumerGroupHeartbeatResponse); r.ErrorCode != invalidRegularExpression || !strings.Contains(*r.ErrorMessage, want) {
 			t.Errorf("%.10s: error code %d, want a message with %q", regex, r.ErrorCode, want)
 		}
+	}
+}
+
+func TestAResponseThatRepeatsAnOverlongNameKeepsItsErrorCode(t *testing.T) {
+	t.Parallel()
+	a := testcluster.NewCaller(t)
+	id := strings.Repeat("g", 40000)
+	req := &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{testcluster.Placeholder}}
+	r := a.CallWith(req, id).(*kmsg.DeleteGroupsResponse)
+	if len(r.Groups) != 1 || r.Groups[0].ErrorCode == 0 || r.Groups[0].Group != id[:math.MaxInt16] {
+		t.Errorf("the response has %d groups: %.100v", len(r.Groups), r.Groups)
 	}
 }

@@ -1,6 +1,8 @@
 package testcluster
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
@@ -75,6 +77,22 @@ func CallerOf(t *testing.T, b *Broker) *Caller { return &Caller{T: t, Broker: b,
 func (a *Caller) Call(req kmsg.Request) kmsg.Response {
 	a.T.Helper()
 	a.Send(req)
+	return a.Answer(req, a.Seq)
+}
+
+// Placeholder is the string of a request that CallWith replaces.
+const Placeholder = "<placeholder>"
+
+// CallWith is Call with a text in place of each Placeholder. The text may be longer than kmsg encodes. The version must be flexible.
+func (a *Caller) CallWith(req kmsg.Request, text string) kmsg.Response {
+	a.T.Helper()
+	compact := func(s string) []byte { return append(binary.AppendUvarint(nil, uint64(len(s)+1)), s...) }
+	a.Seq++
+	frame := bytes.ReplaceAll(Framed(req, int32(a.Seq)), compact(Placeholder), compact(text))
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+	if _, err := a.Conn.Write(frame); err != nil {
+		a.T.Fatal(err)
+	}
 	return a.Answer(req, a.Seq)
 }
 

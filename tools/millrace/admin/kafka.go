@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/protocol/mirrorapi"
+	"millrace/broker/protocol/wire"
 )
 
 // kafkaTimeout bounds one request. Those of the mirror commands take longest.
@@ -39,7 +40,7 @@ func (s *Server) kafka(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	_, _ = w.Write(resp.AppendTo(nil)) // fails only if the client has disconnected
+	_, _ = w.Write(wire.AppendResponse(nil, resp)) // fails only if the client has disconnected
 }
 
 func readRequest(r *http.Request, in io.Reader) (kmsg.Request, error) {
@@ -95,8 +96,12 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 
 func (c *Client) send(ctx context.Context, req kmsg.Request, version int16) (kmsg.Response, error) {
 	req.SetVersion(version)
+	encoded := req.AppendTo([]byte{})
+	if encoded == nil {
+		return nil, errors.New("a name or value has more than the 32,767 bytes that Kafka's protocol allows")
+	}
 	url := fmt.Sprintf("http://localhost/kafka?key=%d&version=%d", req.Key(), version)
-	post, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(req.AppendTo(nil)))
+	post, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(encoded))
 	if err != nil {
 		return nil, err
 	}
