@@ -22,8 +22,18 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier releases
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x # go.mod would select 1.26.0, without the later fixes
+          go-version: 1.27.x # go.mod would select 1.27.0, without the later fixes
           check-latest: true
+      - uses: actions/setup-java@v6
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3 # .ci/run installs SeaweedFS with it
       - name: Run all checks as root, which mounts and network namespaces need
         run: |
@@ -32,7 +42,7 @@ jobs:
           builds=$(go env GOCACHE) modules=$(go env GOMODCACHE)
           mkdir -p "$builds" "$modules"
           trap 'sudo chown -R "$(id -u):$(id -g)" "$builds" "$modules"' EXIT
-          sudo env PATH="$PATH" GOCACHE="$builds" GOMODCACHE="$modules" .ci/run
+          sudo env PATH="$PATH" JAVA_HOME="$JAVA_HOME" GOCACHE="$builds" GOMODCACHE="$modules" .ci/run
       - uses: actions/upload-artifact@v7
         if: failure()
         with:

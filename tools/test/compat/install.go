@@ -66,13 +66,15 @@ func need(t testing.TB, programs ...string) {
 	}
 }
 
-// python creates a virtual environment with packages and returns its interpreter.
+// python creates a virtual environment with packages and returns its interpreter. It starts python3 inside the project, so that a
+// version manager finds .python-version. That file names 3.14, because lz4 has no wheel for 3.15.
 func python(t testing.TB, packages ...string) string {
 	t.Helper()
 	need(t, "python3")
-	name := fmt.Sprintf("python-%.4x", sha256.Sum256([]byte(strings.Join(packages, " "))))
+	version := Run(t, installTimeout, nil, "", "python3", "--version")
+	name := fmt.Sprintf("python-%.4x", sha256.Sum256([]byte(version+strings.Join(packages, " "))))
 	dir := cache(t, name, func(dir string) error {
-		if out, err := Try(t.Context(), installTimeout, nil, dir, "python3", "-m", "venv", "venv"); err != nil {
+		if out, err := Try(t.Context(), installTimeout, nil, "", "python3", "-m", "venv", filepath.Join(dir, "venv")); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		out, err := Try(t.Context(), installTimeout, nil, dir, filepath.Join(dir, "venv/bin/pip"), append([]string{"install", "--quiet", "--retries", "0", "--timeout", "10", "--disable-pip-version-check"}, packages...)...)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	oldestJava   = 17
+	oldestJava   = 25
 	fetchTimeout = 5 * time.Minute
 )
 
