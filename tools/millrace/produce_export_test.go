@@ -70,6 +70,11 @@ func TestAnExportLoadsAsAFile(t *testing.T) {
 		{wide[2:], "", "UTF-16LE without a byte order mark"},
 		{lines + "\n" + lines[:20], "1aü", "line 4 of FILE has no complete JSON object (unexpected end of JSON input): the lines before it were sent"},
 		{"\n\n{\n\"value\" 1\n}\n" + lines, "", "FILE has in line 4 no complete JSON object"},
+		{"\n\n{\n\"value\"\n1}\n" + lines, "", "FILE has in line 5 no complete JSON object"},
+		{"\n\n{\n\"value\": \"a\n\"}\n", "", "FILE has in line 4 no complete JSON object"},
+		{"\n\n{\n\"value\": 1,\n", "", "FILE has in line 3 no complete JSON object (the file ends within it)"},
+		{"\n\n[" + lines, "", "FILE has in line 3 "},
+		{"\n\nvalue\n", "", "FILE has in line 3 "},
 		{"[" + lines, "", "turns a list into lines"},
 	} {
 		topic, file := fmt.Sprint("t", i), settingsFile(t, c.file)

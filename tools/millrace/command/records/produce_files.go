@@ -95,17 +95,17 @@ func (e *jsonFileError) Error() string { return fmt.Sprintf("in line %d %v", e.l
 func hasSeveralObjects(in io.Reader, read *bytes.Buffer) (bool, error) {
 	d := json.NewDecoder(io.TeeReader(in, read))
 	mistake := func(offset int64, err error) error {
-		before := read.Bytes()[:min(int(d.InputOffset()+offset), read.Len())]
+		before := read.Bytes()[:min(int(offset), read.Len())]
 		return &jsonFileError{1 + bytes.Count(before, lf), err}
 	}
 	if d.More() && read.Bytes()[d.InputOffset()] != '{' { // a list may be too large for the memory
-		return false, mistake(0, notAnObject(read.Bytes()[d.InputOffset():]))
+		return false, mistake(d.InputOffset(), notAnObject(read.Bytes()[d.InputOffset():]))
 	}
 	err := d.Decode(new(json.RawMessage))
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return false, mistake(syntax.Offset-1, fmt.Errorf("%w (%w)", errJSONSyntax, err))
 	} else if errors.Is(err, io.ErrUnexpectedEOF) {
-		return false, mistake(0, fmt.Errorf("%w (the file ends within it)", errJSONSyntax))
+		return false, mistake(d.InputOffset(), fmt.Errorf("%w (the file ends within it)", errJSONSyntax))
 	} else if err == nil {
 		_, err = d.Token()
 	}
