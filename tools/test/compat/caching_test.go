@@ -207,7 +207,8 @@ func commandedFranz(t *testing.T, addr string) *commanded {
 			})
 			return
 		}
-		consumer := franz(t, addr, kgo.ConsumerGroup(words[1]), kgo.ConsumeTopics(words[2:]...), kgo.AutoCommitInterval(200*time.Millisecond))
+		consumer := franz(t, addr, kgo.ConsumerGroup(words[1]), kgo.ConsumeTopics(words[2:]...), kgo.AutoCommitInterval(200*time.Millisecond),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		polling.Go(func() {
 			for t.Context().Err() == nil {
 				fetches := consumer.PollFetches(t.Context())
