@@ -193,7 +193,8 @@ func (n *node) partitions() *replica.Set { return n.set }
 
 // handOver prepares and proposes the planned decisions of a tick, as controller.Controller does.
 func (v *voter) handOver(planned []controller.Decision) {
-	if len(planned) == 0 || v.handingOver == v.n.inc {
+	// A real controller takes its epoch from its image. Without the claim in the image, Prepare would expect the commands to fail.
+	if len(planned) == 0 || v.handingOver == v.n.inc || v.n.image().Controller.Epoch < v.epoch {
 		return
 	}
 	v.handingOver = v.n.inc
