@@ -222,15 +222,15 @@ func (p *Partition) compareLogs(o Offer) Verdict {
 // StaysOut stands for the log start of a follower that asks not to be added to the ISR. No follower joins before its log start is known.
 const StaysOut int64 = -1
 
-// Acknowledged processes a cumulative acknowledgement of a follower: its appended end, its acknowledged end, and its
-// log start. Unless into is nil, the caller must post it before it waits for anything.
-func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64, into *Collection) error {
+// Acknowledged processes a cumulative acknowledgement of a follower: its acknowledged end and its log start. sent is the end of
+// what the stream has sent to it by now. Unless into is nil, the caller must post it before it waits for anything.
+func (p *Partition) Acknowledged(s StreamID, sent, stored, logStart int64, into *Collection) error {
 	p.mu.Lock()
 	r, err := p.current(s)
 	if err == nil && !r.Replicating() && !disabledrules.AnyAcknowledgement {
 		err = ErrStaleStreamID
 	}
-	if err == nil && (stored > p.log.AppendedEnd() || received > p.log.AppendedEnd()) {
+	if err == nil && stored > p.log.AppendedEnd() {
 		err = fmt.Errorf("%w: broker %d acknowledges %d of %d", ErrStaleStreamID, r.ID(), stored, p.log.AppendedEnd())
 	}
 	if err != nil {
@@ -240,6 +240,7 @@ func (p *Partition) Acknowledged(s StreamID, received, stored, logStart int64, i
 	if stored > r.Stored() {
 		p.set.expiry.stored(r.ID())
 	}
+	r.NoteSent(sent)
 	r.Acknowledge(stored, p.hw.Load(), p.log.AppendedEnd(), p.set.now())
 	p.holdDeletions()
 	if logStart != r.LogStart() {

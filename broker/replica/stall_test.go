@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/internal/testkit/must"
 	"millrace/raft"
 )
 
@@ -140,6 +141,36 @@ func TestFollowerThatHasSteppedBackClearsTheLeaderOnlyWhileItStores(t *testing.T
 	s.follow()
 	if s.ejects(time.Second, 10*time.Second); !slices.Equal(s.blamed, []int32{2, 3}) {
 		t.Errorf("the leader is alone, and no follower stores anything; it steps down because of %v", s.blamed)
+	}
+}
+
+func TestBacklogOfASlowFollowerDoesNotClearTheLeader(t *testing.T) {
+	t.Parallel()
+	const lagSeconds = 10
+	for name, c := range map[string]struct {
+		underWay int64 // records that the leader has sent beyond those that the follower has stored
+		arrived  int64 // end of those that reach the follower, which stores one each second
+		blamed   []int32
+		from, to int // the second in which the leader decides
+	}{
+		"nothing follows the backlog": {20, 12, []int32{2, 3}, lagSeconds, 2 * lagSeconds},
+		"new records follow at once":  {1, 60, nil, lagSeconds, lagSeconds + 2},
+		"new records follow it":       {8, 60, nil, lagSeconds + 3, 2*lagSeconds - 2},
+		"the backlog does not end":    {30, 60, nil, 2 * lagSeconds, 2*lagSeconds + 2},
+	} {
+		s := stallingIn(newWorld(t, 3, 1))
+		s.nodes[1].set.lag = func() Lag { return Lag{Time: lagSeconds * time.Second} }
+		s.stepBack()
+		s.append(1, 70)
+		second, shrinks := 0, false
+		for stored := int64(2); second < 40 && !shrinks && s.blamed == nil; second++ {
+			stored = min(stored+1, c.arrived)
+			must.OK(t, s.at(1).Acknowledged(s.streams[1].streamID, stored+c.underWay, stored, StaysOut, nil))
+			_, shrinks = s.ejects(time.Second, time.Second)
+		}
+		if shrinks != (c.blamed == nil) || !slices.Equal(s.blamed, c.blamed) || second < c.from || second > c.to {
+			t.Errorf("%s: after %d s, the ISR shrinks: %t; it steps down because of %v", name, second, shrinks, s.blamed)
+		}
 	}
 }
 

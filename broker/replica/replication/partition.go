@@ -17,7 +17,7 @@ type Partition interface {
 
 	OpenStream(follower int32) (s replica.StreamID, logStart, hw int64, err error)
 	Offered(s replica.StreamID, o replica.Offer) (replica.Verdict, error)
-	Acknowledged(s replica.StreamID, received, stored, logStart int64, into *replica.Collection) error
+	Acknowledged(s replica.StreamID, sent, stored, logStart int64, into *replica.Collection) error
 	IsCurrentStream(s replica.StreamID) bool
 	CloseStream(s replica.StreamID)
 	FollowerStopped(s replica.StreamID)

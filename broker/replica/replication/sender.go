@@ -251,7 +251,7 @@ func (s *Sender) onAck(o *followerStream, m *message) {
 	if o.asked.aside {
 		m.logStart = replica.StaysOut
 	}
-	if err := o.p.Acknowledged(o.streamID, m.received, m.stored, m.logStart, &s.acked); err != nil {
+	if err := o.p.Acknowledged(o.streamID, o.next, m.stored, m.logStart, &s.acked); err != nil {
 		s.refused(o, err)
 		return
 	}

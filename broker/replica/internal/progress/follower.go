@@ -36,6 +36,7 @@ type Follower struct {
 	// stored is the greatest end that the follower acknowledged since its registration and in this epoch; -1 if none.
 	// A truncation lowers it. Invariant: members of the ISR are never truncated below it.
 	stored   int64
+	sent     int64 // end of the records that had been sent to it at its last acknowledgement
 	logStart int64 // last reported log start; -1 if none
 	times    times
 	heir     heir
@@ -83,6 +84,9 @@ func (f *Follower) Acknowledge(stored, hw, end int64, now time.Time) {
 	f.firstCopy = f.firstCopy && (stored < hw || stored <= f.agreedAt)
 	f.times.keepPace(f.stored, end, now)
 }
+
+// NoteSent records the end of the records that the stream has sent.
+func (f *Follower) NoteSent(end int64) { f.sent = end }
 
 // LogStart returns the log start that the follower has reported, or -1.
 func (f *Follower) LogStart() int64 { return f.logStart }

@@ -55,14 +55,30 @@ func (s *Stalls) observe(l *Leader, end int64, lag Lag) suspicion {
 	}
 	length, limit, all := l.commonStall(s.clock, lag)
 	if !all || length < limit/2 || disabledrules.LeadAlone {
+		for i := range l.followers {
+			l.followers[i].times.backlog = l.followers[i].sent
+		}
 		return followersSuspected
 	}
 	s.addStalled(l, length, limit)
-	if len(s.before) < 2 {
+	switch {
+	case len(s.before) >= 2:
+		s.overdue = s.overdue || length >= max(limit, stallMin)
+	case !s.awaitsBacklog(l, end, length, limit):
 		return followersSuspected
 	}
-	s.overdue = s.overdue || length >= max(limit, stallMin)
 	return leaderSuspected
+}
+
+// awaitsBacklog reports whether the verdict must wait for a slow follower outside the ISR. What that one stores may have arrived before
+// the fault, so it clears the leader only with a record that was sent later. The wait doubles the pause of acks=all at most.
+//
+// A leader that cannot commit alone need not wait, because its last in-sync follower stays in the ELR and can still succeed it.
+func (s *Stalls) awaitsBacklog(l *Leader, end int64, length, limit time.Duration) bool {
+	return l.minISR == 1 && length < 2*limit && l.any(func(f *Follower) bool {
+		return !slices.Contains(l.isr, f.id) && f.sound() && !f.refuses && f.stored < end && f.stored <= f.times.backlog &&
+			s.clock-f.times.storedAt <= length+limit/2
+	})
 }
 
 // commonStall returns for how long no in-sync follower has stored anything, and the time after which the first one would leave
