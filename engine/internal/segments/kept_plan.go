@@ -14,7 +14,7 @@ import (
 // brings logs together again that have drifted apart. The stretch that follows is read while the response is sent.
 
 const (
-	// ownBytesMax is how many bytes of batches without stubs a listing passes. The read itself loads what lies behind them.
+	// ownBytesMax is how many bytes of batches without stubs a listing passes in a row. The read itself loads what lies behind them.
 	ownBytesMax = 64 << 10
 	// nearFiles is how many files ahead of the others a log waits for them.
 	nearFiles = 2
@@ -211,14 +211,14 @@ func (r *Reader) listStubs(pos, upTo int64, bytes int) (stubs []listed, end int6
 		case err != nil || item.NextOffset() > upTo:
 			return stubs, math.MaxInt64
 		case !item.IsStub():
-			own += item.Size()
+			own, bytes = own+item.Size(), bytes-item.Size()
 		case bytes <= 0 && len(stubs) > 0:
 			return stubs, item.BaseOffset
 		default:
 			if stubs == nil {
-				stubs = make([]listed, 0, min(bytes/item.Size()+2, 256))
+				stubs = make([]listed, 0, min(max(bytes, 0)/item.Size()+2, 256))
 			}
-			stubs, bytes = append(stubs, listed{refOf(&item), item.BaseOffset}), bytes-item.Size()
+			stubs, bytes, own = append(stubs, listed{refOf(&item), item.BaseOffset}), bytes-item.Size(), 0
 		}
 	}
 	return stubs, math.MaxInt64

@@ -302,3 +302,24 @@ func TestTheMemoryGrowsWhileAHangingDiskHoldsAllOfIt(t *testing.T) {
 		t.Errorf("with %d slabs a fetch of the healthy disk has got %d batches, want 4", len(memory.slabs), got)
 	}
 }
+
+func TestAListingPassesBatchesBetweenStubsButNoLongRunOfThem(t *testing.T) {
+	r := newRig(t, 1, nil)
+	own := func(batches int) {
+		for range batches {
+			r.append(0, Batch{Bytes: r.next(0, ownBytesMax/4)})
+		}
+	}
+	for range 10 {
+		r.keep(1, 64<<10)
+		own(2)
+	}
+	own(4)
+	r.keep(1, 64<<10)
+	for bytes, want := range map[int]int{4 << 20: 10, 3 * (96 << 10): 3} {
+		w := Wanted{List: r.lists[0], UpTo: math.MaxInt64, MaxBytes: 1 << 20}
+		if w.list(bytes); len(w.stubs) != want {
+			t.Errorf("a listing of %d bytes has %d stubs, want %d", bytes, len(w.stubs), want)
+		}
+	}
+}

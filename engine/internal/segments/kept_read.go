@@ -14,6 +14,9 @@ import (
 // A batch in a kept file is read in one way: directly into the ReadMemory (loader.go), where it is verified, and from where it is
 // sent. The page cache has no part in that.
 
+// A read that has met ownAhead bytes of batches without stubs reads ahead in the segment. Fewer take no more round trips without that.
+const ownAhead = 16 << 10
+
 // piece is a part of a read from a segment with stubs: one batch in a kept file, or neighbouring batches in the segment itself.
 type piece struct {
 	item     format.Item // the first
@@ -64,10 +67,15 @@ func (r *Reader) readStubs(dst []Span, pos int64, q *Request, inMemory bool) (_ 
 
 // collect finds the pieces of a read, and the batches of those that are stubs.
 func (r *Reader) collect(pos int64, q *Request) (pieces []piece, stubs []stubRef, _ error) {
-	for bytes := 0; pos < r.size; {
+	for bytes, own := 0, 0; pos < r.size; {
 		item, err := r.item(pos)
 		if err == nil && bytes > 0 && (bytes+item.Size() > min(q.MaxBytes, residentMax) || item.NextOffset() > q.UpTo) {
 			break
+		}
+		if err == nil && !item.IsStub() && own < ownAhead {
+			if own += item.Size(); own >= ownAhead {
+				r.readAheadFrom(pos, q)
+			}
 		}
 		if err == nil {
 			err = r.checksum(&item, pos)

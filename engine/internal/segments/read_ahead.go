@@ -164,14 +164,19 @@ func (r *recentSegments) note(g *Segment) (same int) {
 }
 
 // readAhead makes what a read will need resident before its headers are looked at. Otherwise the kernel would read
-// small pieces for the headers first, in the way of the large ones.
+// small pieces for the headers first, in the way of the large ones. A read of stubs needs only a few blocks of its segment, so in a segment
+// with stubs that waits until the read meets other batches (collect).
 func (r *Reader) readAhead(q *Request) {
-	if r.file == nil || r.file.Fd() == disk.NoFD || q.MaxBytes < windowBytes || r.kept.First != 0 {
-		return
+	if r.kept.First == 0 {
+		_, pos := r.lookup(q.Offset)
+		r.readAheadFrom(pos, q)
 	}
-	_, pos := r.lookup(q.Offset)
+}
+
+// readAheadFrom makes as much of the file resident as a read can take from a position on.
+func (r *Reader) readAheadFrom(pos int64, q *Request) {
 	to := min(pos+int64(min(q.MaxBytes, residentMax))+windowBytes, r.disk)
-	if pos >= to {
+	if r.file == nil || r.file.Fd() == disk.NoFD || q.MaxBytes < windowBytes || pos >= to {
 		return
 	}
 	if q.Verified {

@@ -93,19 +93,25 @@ func (r *rig) consume(offset int64) int64 {
 	return info.NextOffset
 }
 
+// evictActive drops the active segment of the first list from the page cache, and returns its path.
+func (r *rig) evictActive() string {
+	path := r.lists[0].Active().Path()
+	f := must.Get(disk.OS().OpenFile(path, 0, 0))
+	must.OK(r.t, f.Fdatasync())
+	must.OK(r.t, f.AdviseDontNeed(0, 0))
+	must.OK(r.t, f.Close())
+	if len(r.residentPages(path, 7)) > 0 {
+		r.t.Skip("the temporary folder is not on a block device")
+	}
+	return path
+}
+
 func TestTheReadAheadGrowsWhileOneSegmentIsRead(t *testing.T) {
 	r := newRig(t, 1, nil)
 	for range 300 {
 		r.append(0, Batch{Bytes: r.next(0, 64<<10)})
 	}
-	path := r.lists[0].Active().Path()
-	f := must.Get(disk.OS().OpenFile(path, 0, 0))
-	must.OK(t, f.Fdatasync())
-	must.OK(t, f.AdviseDontNeed(0, 0))
-	must.OK(t, f.Close())
-	if len(r.residentPages(path, 9)) > 0 {
-		t.Skip("the temporary folder is not on a block device")
-	}
+	path := r.evictActive()
 	offset := r.consume(0)
 	if got := r.residentPages(path, 2); len(got) != 2 {
 		t.Errorf("after the first read the pages %v are resident", got)
@@ -115,5 +121,24 @@ func TestTheReadAheadGrowsWhileOneSegmentIsRead(t *testing.T) {
 	}
 	if got := r.residentPages(path, 7); len(got) != 7 {
 		t.Errorf("after 5 MiB the pages %v are resident", got)
+	}
+}
+
+func TestASegmentWithStubsIsReadAheadWhereItHasBatchesOfItsOwn(t *testing.T) {
+	r := newRig(t, 1, nil)
+	r.keep(20, 64<<10)
+	for range 300 {
+		r.append(0, Batch{Bytes: r.next(0, 50_000)})
+	}
+	path := r.evictActive()
+	offset := r.consume(0)
+	if got := r.residentPages(path, 7); len(got) > 0 {
+		t.Errorf("after a read of stubs the pages %v are resident", got)
+	}
+	for range 1 + pagesInFlight {
+		offset = r.consume(offset)
+	}
+	if got := r.residentPages(path, 7); len(got) != 7 {
+		t.Errorf("after 5 MiB of its own batches the pages %v are resident", got)
 	}
 }
