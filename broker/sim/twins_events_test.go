@@ -101,15 +101,15 @@ func besideSlowLink(e secondEvent) secondEvent {
 func (t *trial) limitLink(n *node) { n.intake.rate = 2 << 10 }
 
 // expectCopiesWithout adds the operation that each partition has two in-sync replicas on other nodes than these, if it can.
-// A node whose link is too slow for the load does not count: it is in an ISR only until replica.lag.time.max.ms has passed.
+// A node whose link is too slow for the load counts only where it leads: a follower like that leaves the ISR after a while.
 func (t *trial) expectCopiesWithout(harmed ...*node) {
-	sound := func(ids []int32) int {
+	sound := func(p *raft.Partition, ids []int32) int {
 		return len(slices.DeleteFunc(slices.Clone(ids), func(id int32) bool {
-			return slices.Contains(harmed, t.w.node(id)) || t.w.node(id).intake.rate > 0
+			return slices.Contains(harmed, t.w.node(id)) || t.w.node(id).intake.rate > 0 && id != p.Leader
 		}))
 	}
 	t.expect("the other nodes have two in-sync replicas", func() bool {
-		return t.everywhere(func(p *raft.Partition) bool { return sound(p.ISR) >= min(sound(p.Replicas), 2) })
+		return t.everywhere(func(p *raft.Partition) bool { return sound(p, p.ISR) >= min(sound(p, p.Replicas), 2) })
 	})
 }
 

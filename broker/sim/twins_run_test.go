@@ -26,7 +26,8 @@ type trial struct {
 
 	struck           time.Duration            // the time of the event
 	outside          bool                     // the slow node had left an ISR by then
-	backlog          bool                     // it still lacked committed records of the first topic then
+	backlog          loss                     // the batches of acks=1 that it had not stored then
+	succeeds         bool                     // it has led a partition since
 	took             map[string]time.Duration // by the operations that have ended
 	lostAll, lostOne loss                     // of acks=all and of acks=1
 }
@@ -147,9 +148,12 @@ func (t *trial) slowDown() {
 	t.outside = !t.everywhere(func(p *raft.Partition) bool {
 		return !slices.Contains(p.Replicas, s.slow) || slices.Contains(p.ISR, s.slow)
 	})
-	first := w.ledger.order[0]
-	if own, other := t.slow.replica(first), t.target.replica(first); own != nil && other != nil {
-		t.backlog = own.Log().AppendedEnd() < other.HighWatermark()
+	for _, p := range w.ledger.order {
+		for i, a := range p.weak {
+			if own := t.slow.replica(p); own != nil && a.base >= own.Log().DurableEnd() {
+				t.lose(&t.backlog, func(m ackMark) bool { return m.p == p && m.weak > i })
+			}
+		}
 	}
 }
 
@@ -192,6 +196,7 @@ func (t *trial) expectAcks(how string) {
 func (t *trial) watch() {
 	for waits := true; waits; t.w.pass(50 * ms) {
 		waits = false
+		t.succeeds = t.succeeds || !t.everywhere(func(p *raft.Partition) bool { return p.Leader != t.slow.id })
 		for _, o := range t.operations {
 			switch _, ended := t.took[o.what]; {
 			case ended || t.w.now-o.since > t.s.patience():

@@ -29,8 +29,8 @@ import (
 //   - It returns only when its disk has been adequate for the hold-down, which is within returnWindow.
 //
 // A leader that fails takes its last records of acks=1 with it in either run, and the step back changes which node leads. So after a
-// failure, such a loss may begin at most tailWindow earlier than it does without the step back. While a disk that cannot carry the load
-// still writes its backlog, only the other follower can have those records, so the loss may begin when that one began to lag.
+// failure, such a loss may begin at most tailWindow earlier than it does without the step back. A disk that cannot carry the load has a
+// backlog. The loss may include as much of that as the other follower lacks too, or all of it if the slow node rejoins and is elected.
 
 var twinRounds = flag.Int("sim.twins", 4, "seeds of each second event beside a slow disk")
 
@@ -172,8 +172,11 @@ func (t twins) harm() (harm []string) {
 		harm = append(harm, fmt.Sprintf("records of acks=all are lost: %v, and none without the step back", all))
 	}
 	tail := t.off.lostOne.age
-	if t.overloaded && t.on.backlog {
-		tail = max(tail, t.event.lead)
+	switch backlog := t.on.backlog.age; {
+	case t.overloaded && t.on.succeeds:
+		tail = max(tail, backlog)
+	case t.overloaded:
+		tail = max(tail, min(backlog, t.event.lead))
 	}
 	excused = t.event.abrupt && one.age <= tail+tailWindow || t.event.takesISR && t.overloaded
 	if one.batches > 0 && (t.off.lostOne.batches == 0 || t.event.abrupt) && !excused {
