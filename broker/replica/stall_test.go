@@ -174,6 +174,27 @@ func TestBacklogOfASlowFollowerDoesNotClearTheLeader(t *testing.T) {
 	}
 }
 
+func TestFollowerDoesNotJoinWithABacklogWhileTheLeaderMayBeAtFault(t *testing.T) {
+	t.Parallel()
+	const backlog = 8
+	s := stallingIn(newWorld(t, 3, 1))
+	s.stepBack()
+	s.append(1, backlog)
+	s.streams[0].replicate()
+	hw := s.at(1).HighWatermark()
+	s.append(1, 20) // these reach no follower
+	for stored := hw - backlog + 1; stored <= hw; stored++ {
+		must.OK(t, s.at(1).Acknowledged(s.streams[1].streamID, hw+20, stored, 0, nil))
+		s.clock = s.clock.Add(time.Second)
+		if changes := s.nodes[1].set.ISRChanges(s.clock); len(changes) > 0 {
+			t.Fatalf("it proposes %+v", changes)
+		}
+	}
+	if _, shrinks := s.ejects(time.Second, 10*time.Second); shrinks || !slices.Equal(s.blamed, []int32{2, 3}) {
+		t.Errorf("the ISR changes: %t; it steps down because of %v", shrinks, s.blamed)
+	}
+}
+
 func TestLeaderThatMayBeWellRemovesItsFollowers(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -44,6 +44,7 @@ type suspicion uint8
 const (
 	followersSuspected suspicion = iota
 	leaderSuspected              // the leader must not remove followers that lag
+	undecided                    // nor admit one that stores a backlog, which would end the stall of the ISR
 )
 
 // observe adds a partition to the pass. A follower that is only slow does not count as stalled: a new leader would lack all
@@ -64,10 +65,11 @@ func (s *Stalls) observe(l *Leader, end int64, lag Lag) suspicion {
 	switch {
 	case len(s.before) >= 2:
 		s.overdue = s.overdue || length >= max(limit, stallMin)
-	case !s.awaitsBacklog(l, end, length, limit):
-		return followersSuspected
+		return leaderSuspected
+	case s.awaitsBacklog(l, end, length, limit):
+		return undecided
 	}
-	return leaderSuspected
+	return followersSuspected
 }
 
 // awaitsBacklog reports whether the verdict must wait for a slow follower outside the ISR. What that one stores may have arrived before
