@@ -27,7 +27,8 @@ type trial struct {
 	struck           time.Duration            // the time of the event
 	outside          bool                     // the slow node had left an ISR by then
 	backlog          loss                     // the batches of acks=1 that it had not stored then
-	succeeds         bool                     // it has led a partition since
+	epochs           map[*partLedger]int32    // the leader epochs then
+	succeeds         bool                     // the slow node has been elected since
 	took             map[string]time.Duration // by the operations that have ended
 	lostAll, lostOne loss                     // of acks=all and of acks=1
 }
@@ -148,7 +149,9 @@ func (t *trial) slowDown() {
 	t.outside = !t.everywhere(func(p *raft.Partition) bool {
 		return !slices.Contains(p.Replicas, s.slow) || slices.Contains(p.ISR, s.slow)
 	})
+	t.epochs = map[*partLedger]int32{}
 	for _, p := range w.ledger.order {
+		t.epochs[p] = w.ledger.image(p).LeaderEpoch
 		for i, a := range p.weak {
 			if own := t.slow.replica(p); own != nil && a.base >= own.Log().DurableEnd() {
 				t.lose(&t.backlog, func(m ackMark) bool { return m.p == p && m.weak > i })
@@ -196,7 +199,10 @@ func (t *trial) expectAcks(how string) {
 func (t *trial) watch() {
 	for waits := true; waits; t.w.pass(50 * ms) {
 		waits = false
-		t.succeeds = t.succeeds || !t.everywhere(func(p *raft.Partition) bool { return p.Leader != t.slow.id })
+		for p, epoch := range t.epochs {
+			rp := t.w.ledger.image(p)
+			t.succeeds = t.succeeds || rp.Leader == t.slow.id && rp.LeaderEpoch > epoch
+		}
 		for _, o := range t.operations {
 			switch _, ended := t.took[o.what]; {
 			case ended || t.w.now-o.since > t.s.patience():
