@@ -274,7 +274,7 @@ func (s *Set) openPartition(t *Topic, index int32, log *engine.Log, inherited bo
 	if t.Settings().Engine.Internal {
 		log.EndDoubt() // it never caches, so only a damaged file or an older release has named it
 	}
-	p.comparison.due = inherited && s.uncompared.enabled || log.InDoubt()
+	p.comparison = comparison{due: inherited && s.uncompared.enabled || log.InDoubt(), newcomer: !inherited}
 	// The recorded high watermark is a lower bound; the leader or the followers will report a newer one.
 	hw := min(max(log.HighWatermarkHint(), log.LocalStart()), log.AppendedEnd())
 	p.hw.Store(hw)

@@ -134,7 +134,7 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	if log == old.log {
 		p.damage.Store(old.damage.Load())
 	} else if log.InDoubt() && !p.comparison.due {
-		p.comparison = comparison{due: true}
+		p.comparison = comparison{due: true, newcomer: p.comparison.newcomer}
 	}
 	if rp.Leader == s.nodeID && rp.LeaderEpoch <= old.epoch {
 		s.outages.spent[k], p.switchEnd = old.epoch, old.switchEnd

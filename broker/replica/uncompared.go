@@ -21,6 +21,8 @@ import (
 // comparison is the state of an uncompared replica. Partition.mu guards it.
 type comparison struct {
 	due bool
+	// newcomer means that this process has created the replica, which has not been in the ISR or ELR yet.
+	newcomer bool
 	// followed means that a leader's stream has agreed with the log.
 	followed bool
 	// yields means that the replica may have let another one into its ISR, to hand the lead to it. Its own place in the ISR then
@@ -40,6 +42,7 @@ type uncomparedSet struct {
 // noteComparison ends the comparison of a replica if an image makes it needless, and reports whether it is still due. mu must be held.
 func (p *Partition) noteComparison(rp *raft.Partition) (due bool) {
 	c, self := &p.comparison, p.set.nodeID
+	c.newcomer = c.newcomer && !p.electable
 	switch {
 	case !c.due:
 	case rp.Recovering && rp.Leader == self, disabledrules.LeadUncompared:
@@ -58,6 +61,14 @@ func (p *Partition) noteComparison(rp *raft.Partition) (due bool) {
 		p.log.EndDoubt()
 	}
 	return c.due
+}
+
+// Newcomer reports whether this process has created the replica, and no image has had it in the ISR or ELR since. What the metadata has
+// said of this broker's replica before was about another log.
+func (p *Partition) Newcomer() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.comparison.newcomer
 }
 
 // awaitComparison takes the role of an uncompared replica that was elected in an epoch.

@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/cluster/compare"
 	"millrace/broker/replica"
-	"millrace/engine"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
 	"millrace/internal/testkit/testseed"
@@ -50,11 +49,11 @@ func TestLostWritesOfOneNodeRestoreNothing(t *testing.T) {
 
 // afterLostWrites runs a story of a partition with the replicas 4, 5 and 6. It crashes all three, and takes the commits of node 4 away
 // that were made during lost. It calls elected when that node is elected.
-func afterLostWrites(lost, elected func(w *world, p *partLedger)) outcome {
+func afterLostWrites(minISR int, lost, elected func(w *world, p *partLedger)) outcome {
 	w := newWorld(1, testseed.Replaying())
 	w.plan = plan{
 		nodes: 6, lag: replica.Lag{Time: time.Minute}, controller: w.plan.controller, recordBytes: 20, compares: true, heals: true, faults: []fault{lostWrites},
-		topics: []*topicPlan{{name: "t", partitions: 1, rf: 3, minISR: 2, replicas: []int32{4, 5, 6}}},
+		topics: []*topicPlan{{name: "t", partitions: 1, rf: 3, minISR: minISR, replicas: []int32{4, 5, 6}}},
 	}
 	return w.try(func() {
 		w.begin()
@@ -87,7 +86,7 @@ func afterLostWrites(lost, elected func(w *world, p *partLedger)) outcome {
 
 // lostDeletion lets the elected replica lose a deletion that the others have, and nothing else.
 func lostDeletion() outcome {
-	return afterLostWrites(func(w *world, p *partLedger) {
+	return afterLostWrites(2, func(w *world, p *partLedger) {
 		n := w.node(4)
 		w.ledger.forget(p, 2)
 		n.run(n.inc, func() { n.deleteBefore(p, n.replica(p), 2) })
@@ -101,13 +100,16 @@ func lostDeletion() outcome {
 	})
 }
 
+// addRecord returns when a further record is acknowledged.
+func addRecord(w *world, p *partLedger) {
+	end := p.end
+	w.stopProducers(false)
+	w.await("a further record", func() bool { return p.end > end })
+}
+
 // lostSuccessor lets the elected replica give way to a longer log, whose node dies at once and returns. The third replica stays away.
 func lostSuccessor() outcome {
-	return afterLostWrites(func(w *world, p *partLedger) {
-		end := p.end
-		w.stopProducers(false)
-		w.await("a further record", func() bool { return p.end > end })
-	}, func(w *world, p *partLedger) {
+	return afterLostWrites(2, addRecord, func(w *world, p *partLedger) {
 		next, since := w.node(5), p.end
 		next.start()
 		w.await("the hand-over", func() bool { return w.ledger.image(p).Leader == next.id })
@@ -122,8 +124,28 @@ func lostSuccessor() outcome {
 	})
 }
 
+// replacedWitness lets a reassignment take the replica of a witness away and give it back, before the elected replica has heard of its records.
+func replacedWitness() outcome {
+	return afterLostWrites(1, addRecord, func(w *world, p *partLedger) {
+		short, witness := w.node(4), w.node(6)
+		w.cut(short, []*node{witness}, true, true)
+		witness.start()
+		w.await("the witness", func() bool { return w.log.Head().Live(witness.id) && witness.replica(p) != nil })
+		w.log.Commit(raft.ReassignPartitions{Partitions: []raft.Reassignment{{TopicID: p.topicID, PartitionEpoch: -1, Replicas: []int32{4, 5}}}})
+		w.await("the removal of its replica", func() bool { return witness.replica(p) == nil })
+		w.log.Commit(raft.ReassignPartitions{Partitions: []raft.Reassignment{{TopicID: p.topicID, PartitionEpoch: -1, Replicas: []int32{4, 5, 6}}}})
+		w.await("its new replica", func() bool { return witness.replica(p) != nil })
+		w.net.mend()
+		if w.until(10*time.Second, func() bool { return short.leads(p) }) {
+			w.fail("the short log leads, although no replica with the records has responded")
+		}
+	})
+}
+
 func TestStoriesOfLostWrites(t *testing.T) {
-	for name, tell := range map[string]func() outcome{"a deletion is lost": lostDeletion, "the successor dies": lostSuccessor} {
+	for name, tell := range map[string]func() outcome{
+		"a deletion is lost": lostDeletion, "the successor dies": lostSuccessor, "the witness gets a new replica": replacedWitness,
+	} {
 		o := tell()
 		if printIfReplaying(o); o.fault != "" {
 			t.Errorf("%s: %s", name, o.fault)
@@ -193,7 +215,7 @@ type comparison struct {
 func (n *node) newComparison() *comparison {
 	c := &comparison{began: n.w.now}
 	c.responder.NodeID = n.id
-	c.responder.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage, bool) {
+	c.responder.Replica = func(topic raft.UUID, partition int32) compare.Replica {
 		return compare.Find(n.store, n.set, topic, partition)
 	}
 	return c

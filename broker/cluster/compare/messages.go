@@ -31,7 +31,7 @@ type Response struct {
 type Log struct {
 	// Offline means that the replica's data directory is out of service. The metadata learns of that later.
 	Offline bool
-	// Intact is false for a log that is offline, missing, stopped or quarantined. The fields below are zero then.
+	// Intact is false for a log that is offline, missing, stopped or quarantined, and for an empty newcomer. The fields below are zero then.
 	Intact bool
 	// InDoubt means that the log may have lost records that it had acknowledged from memory.
 	InDoubt bool

@@ -13,29 +13,43 @@ import (
 
 // Responder describes the logs of one broker to elected replicas.
 type Responder struct {
-	NodeID int32
-	// Replica returns a log with its known damage, or nil for a replica that is missing, stopped or offline.
-	Replica func(topic raft.UUID, partition int32) (log *engine.Log, damage []engine.Damage, offline bool)
+	NodeID  int32
+	Replica func(topic raft.UUID, partition int32) Replica
 
 	before atomic.Pointer[unregistered]
 	epoch  atomic.Int64
 }
 
+// Replica is what a broker has of a partition.
+type Replica struct {
+	// Log is nil for a replica that is missing, stopped or offline.
+	Log     *engine.Log
+	Damage  []engine.Damage
+	Offline bool
+	// Newcomer is that of replica.Partition.Newcomer. A reassignment may have deleted an earlier log, which was eligible.
+	Newcomer bool
+}
+
 // Find is Responder.Replica for a broker's directories and partitions. The partitions are nil until it has applied its first image.
-func Find(d *dirs.Dirs, partitions *replica.Set, topic raft.UUID, partition int32) (log *engine.Log, damage []engine.Damage, offline bool) {
-	if log = d.Log(topic, partition); log == nil {
-		return nil, nil, d.Has(dirs.Key{Topic: topic, Partition: partition})
+func Find(d *dirs.Dirs, partitions *replica.Set, topic raft.UUID, partition int32) Replica {
+	log := d.Log(topic, partition)
+	if log == nil {
+		return Replica{Offline: d.Has(dirs.Key{Topic: topic, Partition: partition})}
 	}
-	if partitions != nil {
-		if t := partitions.TopicByID(topic); t != nil {
-			if p := t.Partition(partition); p != nil && p.Stopped() {
-				return nil, nil, false
-			} else if p != nil {
-				damage = p.KnownDamage()
-			}
-		}
+	if partitions == nil {
+		return Replica{Log: log}
 	}
-	return log, damage, false
+	var p *replica.Partition
+	if t := partitions.TopicByID(topic); t != nil {
+		p = t.Partition(partition)
+	}
+	switch {
+	case p == nil: // a new log exists before its Partition
+		return Replica{Log: log, Newcomer: log.AppendedEnd() == 0}
+	case p.Stopped():
+		return Replica{}
+	}
+	return Replica{Log: log, Damage: p.KnownDamage(), Newcomer: p.Newcomer()}
 }
 
 // unregistered is what the metadata had about this broker before the registration of this process.
@@ -70,16 +84,18 @@ func (r *Responder) Respond(questions []Question, now time.Duration) Response {
 		resp.Age = now - before.at
 	}
 	for i, q := range questions {
-		log, damage, offline := r.Replica(q.Topic, q.Partition)
-		if log == nil || log.Quarantined() != "" {
-			resp.Logs[i].Offline = offline
+		own := r.Replica(q.Topic, q.Partition)
+		log := own.Log
+		// An empty newcomer counts as missing, because the image of the elected replica may still have the earlier log as eligible.
+		if log == nil || log.Quarantined() != "" || own.Newcomer && log.AppendedEnd() == 0 {
+			resp.Logs[i].Offline = own.Offline
 			continue
 		}
 		l := &resp.Logs[i]
 		*l = describe(log)
 		l.SharedEpoch, l.SharedEnd = log.EndOffsetForEpoch(q.Epoch)
-		l.endBefore(damage, q.End)
-		l.WasEligible = before != nil && eligible(before.img.TopicByID(q.Topic).Partition(q.Partition), r.NodeID) &&
+		l.endBefore(own.Damage, q.End)
+		l.WasEligible = before != nil && !own.Newcomer && eligible(before.img.TopicByID(q.Topic).Partition(q.Partition), r.NodeID) &&
 			!before.lost[dirs.Key{Topic: q.Topic, Partition: q.Partition}]
 	}
 	return resp

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"millrace/broker/cluster/compare"
-	"millrace/engine"
 	"millrace/internal/logging"
 	"millrace/raft"
 	"millrace/raft/calls"
@@ -48,7 +47,7 @@ func (c *clustered) serveComparisons() {
 	c.comparison.begin()
 	r := &c.comparison.responder
 	r.NodeID = c.o.NodeID
-	r.Replica = func(topic raft.UUID, partition int32) (*engine.Log, []engine.Damage, bool) {
+	r.Replica = func(topic raft.UUID, partition int32) compare.Replica {
 		return compare.Find(c.dirs, c.partitions(), topic, partition)
 	}
 	compareMethod.Serve(c.meta, func(_ context.Context, _ transport.Identity, questions []compare.Question) (compare.Response, error) {
