@@ -205,6 +205,9 @@ func (l *ledger) leads(n *node) func(*replica.Partition) {
 		if epoch < img.LeaderEpoch || l.void(p, epoch) {
 			return // it is late
 		}
+		if n.powerIsOut() {
+			return // it crashes before it serves a request, and its log cannot be read
+		}
 		if img.UncleanEpoch > p.unclean {
 			if silent, accepted := p.losses[img.UncleanEpoch]; accepted && !p.t.unclean && !p.strands {
 				l.checkCachedLoss(p, n, end, silent)
