@@ -15,6 +15,10 @@ func (r *round) follow(repairs bool) {
 	for k, f := range before {
 		if f.target == nil {
 			r.mem.moved[k] = r.Now // the metadata does not show moves between directories
+			n, p := r.byID[f.to[0].Node], r.Image.TopicByID(k.TopicID).Partition(k.Partition)
+			if n != nil && !n.reported && p != nil && slices.Contains(p.Replicas, n.ID) {
+				r.mem.flights[k] = f // the node continues the move when it is back
+			}
 		}
 	}
 	stopping := false

@@ -141,6 +141,20 @@ func TestReliefLeavesASharedFileSystemAndDoesNotOvershoot(t *testing.T) {
 	})
 }
 
+func TestMovesBetweenDisksStillCountAfterTheirNodeWasAway(t *testing.T) {
+	mustPlay(t, func(w *world) {
+		w.join("", 1000*gib, 1000*gib)
+		w.create("t", 12, records{size: 10 * gib}, []int32{0})
+		w.speed, w.nodes[0].disks[1].emptying = mib, true
+		w.pass(5 * time.Minute)
+		w.nodes[0].silent = true
+		w.pass(5 * time.Minute)
+		w.nodes[0].silent = false
+		w.pass(5 * time.Minute)
+		w.expect(len(w.moves) == flightsMin, "%v", w.moves)
+	})
+}
+
 func TestUploadedSegmentsNeedRoomOnASmallDisk(t *testing.T) {
 	mustPlay(t, func(w *world) {
 		w.cluster(2)
