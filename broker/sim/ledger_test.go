@@ -202,8 +202,9 @@ func (l *ledger) leads(n *node) func(*replica.Partition) {
 		img := l.image(p)
 		end := rp.Log().AppendedEnd()
 		l.w.tracef("node %d leads %s in epoch %d: log to %d, high watermark %d; acknowledged to %d", n.id, p, epoch, end, rp.HighWatermark(), p.end)
-		if epoch < img.LeaderEpoch || l.void(p, epoch) {
-			return // it is late
+		late := epoch < img.LeaderEpoch
+		if late && epoch != img.UncleanEpoch || l.void(p, epoch) {
+			return // of late leaders, only one that was elected uncleanly matters: its log decides what is lost
 		}
 		if n.powerIsOut() {
 			return // it crashes before it serves a request, and its log cannot be read
@@ -216,6 +217,9 @@ func (l *ledger) leads(n *node) func(*replica.Partition) {
 			}
 			p.unclean = img.UncleanEpoch
 			l.excuse(p, n, rp.Log())
+		}
+		if late {
+			return
 		}
 		if end < p.end {
 			l.w.fail("%s: node %d leads in epoch %d with records to %d, acknowledged is to %d", p, n.id, epoch, end, p.end)
