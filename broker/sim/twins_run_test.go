@@ -78,7 +78,8 @@ func runTrial(s *script, strikeAt time.Duration, verbose bool) *trial {
 	w := newWorld(s.seed, verbose)
 	w.plan = plan{
 		nodes: s.nodes, racks: s.racks, lag: replica.Lag{Time: s.lag}, controller: w.plan.controller, recordBytes: 400,
-		leisurely: true, duplex: true, resigns: true, looks: true, slowImages: true, punctual: s.punctual, staysSlow: strikeAt > 0,
+		cacheBytes: 1 << 20, // the small ring alone loses records while a stream changes its connection, which sends the stream back
+		leisurely:  true, duplex: true, resigns: true, looks: true, slowImages: true, punctual: s.punctual, staysSlow: strikeAt > 0,
 	}
 	if s.hidden {
 		w.plan.racks = nil
