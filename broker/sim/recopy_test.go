@@ -255,19 +255,24 @@ func recopyOf(seed uint64) (s recopyStory) {
 	return s
 }
 
-// tellRecopy runs the story of a seed, and returns its name.
-func tellRecopy(seed uint64) (string, outcome) {
+// tellRecopy runs the story of a seed, and returns its name. missed means that the copy was over before the step, as it is if one run
+// carries all records. The second failure then follows the copy.
+func tellRecopy(seed uint64) (name string, o outcome, missed bool) {
 	s := recopyOf(seed)
 	r := newRecopy(seed, s.path, s.rf)
-	return fmt.Sprintf("%s, %d replicas: %s %s", s.path.name, s.rf, s.failure.name, s.step.name), r.try(func() {
+	o = r.try(func() {
 		r.fill()
 		s.path.begin(r)
 		r.source = r.node(r.meta().Leader)
-		r.await("the step", func() bool { return s.step.reached(r) })
+		r.await("the step", func() bool {
+			missed = r.copier != nil && slices.Contains(r.meta().ISR, r.copier.id) && !s.step.reached(r)
+			return missed || s.step.reached(r)
+		})
 		s.failure.strike(r)
 		r.pass(7 * time.Second)
 		r.finish()
 	})
+	return fmt.Sprintf("%s, %d replicas: %s %s", s.path.name, s.rf, s.failure.name, s.step.name), o, missed
 }
 
 func TestSecondFailureDuringANewCopyLosesNothing(t *testing.T) {
@@ -275,11 +280,18 @@ func TestSecondFailureDuringANewCopyLosesNothing(t *testing.T) {
 	if testing.Short() {
 		n /= 10
 	}
-	for _, seed := range testseed.List(n) {
-		name, o := tellRecopy(seed)
+	seeds, misses := testseed.List(n), 0
+	for _, seed := range seeds {
+		name, o, missed := tellRecopy(seed)
 		if printIfReplaying(o); o.fault != "" {
 			t.Errorf("%s: %s\n%s", name, o.fault, testseed.Hint(t, seed))
 		}
+		if missed {
+			misses++
+		}
+	}
+	if misses > 1+len(seeds)/100 {
+		t.Errorf("%d of %d stories have missed their step", misses, len(seeds))
 	}
 }
 
