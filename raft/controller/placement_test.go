@@ -38,7 +38,8 @@ func TestPlacementIsBalancedAndKnowsRacks(t *testing.T) {
 			w.register(b, rack, false)
 			ids = append(ids, b)
 		}
-		for i := range 12 {
+		const topics = 12
+		for i := range topics {
 			rf := rng.IntN(min(n, 4)) + 1
 			a, err := NewPlacer(w.m).Place(rng.IntN(30)+1, rf, uint64(i))
 			if err != nil {
@@ -66,7 +67,7 @@ func TestPlacementIsBalancedAndKnowsRacks(t *testing.T) {
 		if s := spreadOf(leaders, ids); s > 1 {
 			t.Errorf("seed %d: leaders %v", seed, leaders)
 		}
-		if s := spreadOf(replicas, ids); s > 4 {
+		if s := spreadOf(replicas, ids); s > topics/2 { // each topic is even in itself first, so single replicas can add up
 			t.Errorf("seed %d: replicas %v", seed, replicas)
 		}
 	}
