@@ -249,6 +249,7 @@ func FuzzProtobufSchema(f *testing.F) {
 		f.Add(seededProtobuf(rand.New(rand.NewPCG(seed, 1))), []byte("\x00\x0a\x02\x08\x01\x10\x01"))
 	}
 	f.Add("Cgxjb21tb24ucHJvdG8SC3Nob3AuY29tbW9uIigKBU1vbmV5EhAKCGN1cnJlbmN5GAEgASgJEg0KBWNlbnRzGAIgASgDYgZwcm90bzM=", []byte("\x00\x10\x05"))
+	f.Add("\"\\\xc0", []byte{0})
 	f.Fuzz(func(t *testing.T, text string, data []byte) {
 		if s, err := parseProtobuf(t.Context(), text, nil); err == nil {
 			wantJSONOrReason(t, s, data)

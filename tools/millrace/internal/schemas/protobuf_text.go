@@ -22,6 +22,7 @@ func describeProtobuf(path, text string) (file *descriptorpb.FileDescriptorProto
 	if strings.Count(text, "{")+strings.Count(text, "<")+strings.Count(text, "[") > blocksMax {
 		return nil, false, fmt.Errorf("%s has more than %d blocks", path, blocksMax)
 	}
+	text = strings.ToValidUTF8(text, "\uFFFD") // the parser panics on an escaped byte that is not UTF-8
 	tree, err := parser.Parse(path, strings.NewReader(plainProtobuf(text)), reporter.NewHandler(nil))
 	if err != nil {
 		return nil, false, err
