@@ -12,6 +12,7 @@ import (
 
 	"millrace/engine/batch"
 	"millrace/engine/format"
+	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/must"
 )
 
@@ -60,6 +61,7 @@ func (v *verifying) flip(at int, evict bool) (evicted bool) {
 	if !evict {
 		return false
 	}
+	eventually.True(v.t, "the loader has released its slabs", func() bool { return v.store.o.Memory.pinned.Load() == 0 })
 	v.store.o.Memory.free(func(*slab) bool { return true })
 	must.OK(v.t, errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)))
 	return !v.cached(v.pos + int64(at))
