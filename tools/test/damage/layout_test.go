@@ -97,6 +97,14 @@ func (n *node) content(file string) []byte {
 	return b
 }
 
+// checkpoints returns the bytes of the first shard's checkpoint files.
+func (n *node) checkpoints() (all []byte) {
+	for _, file := range n.glob("shard-000/checkpoint-*") {
+		all = append(all, n.content(file)...)
+	}
+	return all
+}
+
 // inWAL finds the batches of a partition of the topic "recent" by their values.
 func (n *node) inWAL(p partition) (batches []stored) {
 	for _, file := range n.glob("shard-000/wal-*") {

@@ -1,6 +1,7 @@
 package damage
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"os"
@@ -76,8 +77,14 @@ func runTrial(test *testing.T, s shape, col column, cells []*cell) {
 	t := newTrial(test, s, col, cells)
 	t.startAll()
 	t.arrange(t.leaderOf)
+	var before []byte
 	for round := range recentBatches {
+		before = t.node[0].checkpoints()
 		t.acknowledged.add(t.produce(t.client, t.partitionsOf(recent), round))
+	}
+	if c := cells[0]; col.role == standalone && c.file == wal && c.fault == remove {
+		// Only a frame of the checkpoint shows that the newest WAL file had records. It follows them within two seconds.
+		eventually.True(t.t, "a frame behind the recent records", func() bool { return !bytes.Equal(t.node[0].checkpoints(), before) })
 	}
 	t.strike()
 	if t.role == consumed {
