@@ -4,8 +4,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-commit=35880ee8 # 0.8.0
-[ "${1:-}" != older ] || commit=c3e342c8 # 0.7.0
+commit=4466e14b # 0.9.0
+[ "${1:-}" != older ] || commit=35880ee8 # 0.8.0
 
 binary=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-dist/$commit-$(go env GOARCH)
 if [ ! -x "$binary" ]; then

@@ -1,7 +1,7 @@
 // Dist packs the released binaries for installation: a tarball, a deb and an rpm for each architecture, one
 // OCI image archive for all of them, the Helm chart, and SHA256SUMS. It needs no packaging tools and no container engine.
 //
-//	dist -version 0.9.0 -bin amd64=bin/millrace-amd64 -bin arm64=bin/millrace-arm64 -out dist
+//	dist -version 0.10.0 -bin amd64=bin/millrace-amd64 -bin arm64=bin/millrace-arm64 -out dist
 //
 // `make dist` builds the binaries and calls it. The same inputs give the same bytes: all times in the archives are
 // that of the commit (SOURCE_DATE_EPOCH).

@@ -12,7 +12,7 @@ import (
 
 // version is that of the next release, or of the release that this tree is. The Makefile reads this line for the packages,
 // and a test holds the chart to it.
-const version = "0.9.0"
+const version = "0.10.0"
 
 // commit is what the Makefile built from, as git describes it (-ldflags=-X main.commit=...).
 var commit string
