@@ -146,8 +146,7 @@ func (r *Round) Add(broker int32, resp Response) {
 	current := known != nil && resp.BrokerEpoch == known.Epoch
 	for i, e := range r.asked[broker] {
 		l := resp.Logs[i]
-		// The elected replica has been eligible all the time, so nothing was committed since its previous process ended.
-		witness := current && eligible(e.meta, broker) || l.WasEligible && resp.Age < r.age
+		witness := current && eligible(e.meta, broker)
 		if witness && l.Intact {
 			e.witnessed, e.start = e.witnessed || !l.InDoubt, max(e.start, l.Start)
 		}
