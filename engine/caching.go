@@ -12,7 +12,7 @@ import (
 // A log with LogConfig.Caching acknowledges a batch as soon as it is in the ring. Its commit is written and flushed like any other.
 // AckEnd is then AppendedEnd, unless one of these holds it at DurableEnd:
 //
-//   - The directory does not name the log yet (unflushed.go).
+//   - The directory does not name the log, because the log has not acknowledged from memory lately (unflushed.go).
 //   - The shard's oldest unflushed commit is older than LogConfig.CachedMillis, so a slow disk still slows its producers.
 //   - A batch that must be flushed first is not: one of a transaction, a large one, or one with AppendRequest.Flush.
 //
@@ -26,8 +26,10 @@ const cachingLasts = time.Second
 
 // cachingState is the part of a Log that write caching needs.
 type cachingState struct {
-	named      atomic.Bool  // the file of Engine.unflushed names the log, so that it may acknowledge from memory
+	naming     naming       // guarded by Log.endMu
+	usedAt     int64        // Engine.sinceOpened when it last had a batch to acknowledge from memory; guarded by Log.endMu
 	inDoubt    atomic.Bool  // see InDoubt
+	hasCached  atomic.Bool  // the log has had LogConfig.Caching, or has been in doubt, since the directory was opened
 	flushUntil atomic.Int64 // end of the newest batch that is never acknowledged from memory
 	lostEpoch  atomic.Int32 // see SetLostEpoch
 	// gaps has the earliest batch that confirmGap has refused, by producer id. Log.mu guards it.
@@ -42,34 +44,41 @@ type refusedGap struct {
 // ackCached moves AckEnd to the end of the log, if the log may acknowledge from memory now. endMu must be held.
 func (l *Log) ackCached() {
 	end, cfg := l.appendedEnd.Load(), l.config() // flushUntil is raised before appendedEnd
-	if !cfg.Caching || !l.caching.named.Load() || l.durableEnd.Load() < l.caching.flushUntil.Load() || end <= l.ackEnd.Load() {
+	if !cfg.Caching || l.durableEnd.Load() < l.caching.flushUntil.Load() || end <= l.ackEnd.Load() {
 		return
 	}
 	now := l.e.sinceOpened()
 	if since := cmp.Or(l.s.unflushedSince.Load(), now); now-since >= cfg.CachedMillis*int64(time.Millisecond) && !disabledrules.CachedForEver {
 		return
 	}
-	l.ackEnd.Store(end)
-	l.s.cachedAt.Store(now)
+	l.caching.usedAt = now
+	if l.caching.naming == resting {
+		l.caching.naming = waking
+		l.e.unflushed.add(l)
+	}
+	if l.caching.naming == named || disabledrules.CachedUnnamed {
+		l.ackEnd.Store(end)
+		l.s.cachedAt.Store(now)
+	}
 }
 
 // noteCached is ackCached for a batch that has just been appended. mu must be held.
 func (l *Log) noteCached() {
-	if l.caching.named.Load() {
+	if l.config().Caching {
 		l.endMu.Lock()
 		l.ackCached()
 		l.endMu.Unlock()
 	}
 }
 
-// SetLostEpoch names the newest leader epoch at whose start acknowledged records may have been lost, or 0. A caching log accepts one gap
-// in the sequence of each producer from before it.
+// SetLostEpoch names the newest leader epoch at whose start acknowledged records may have been lost, or 0. A log that has cached, whatever
+// its settings are by now, accepts one gap in the sequence of each producer from before it.
 func (l *Log) SetLostEpoch(epoch int32) { l.caching.lostEpoch.Store(epoch) }
 
 // lostAt returns the offset at which that epoch begins, or -1 if no gap is accepted. mu must be held.
 func (l *Log) lostAt() int64 {
 	epoch := l.caching.lostEpoch.Load()
-	if epoch == 0 || !l.config().Caching {
+	if epoch == 0 || !l.caching.hasCached.Load() {
 		return -1
 	}
 	_, end := l.epochs.EndOffsetFor(epoch-1, l.end)

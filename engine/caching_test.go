@@ -3,11 +3,14 @@ package engine
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
 	"millrace/engine/batch"
 	"millrace/engine/disk/simdisk"
+	"millrace/engine/format"
 	"millrace/engine/producer"
 	"millrace/internal/testkit/must"
 )
@@ -31,9 +34,23 @@ func newCachingRig(t *testing.T) *cachingRig {
 	r.e = must.Get(Open(r.o))
 	t.Cleanup(func() { r.e.Abandon() })
 	logs := must.Get(r.e.CreateLogs([]LogSpec{{TopicID: TopicID{1}, Topic: "t", Config: cachingConfig}, {TopicID: TopicID{2}, Topic: "u"}}))
-	r.l, r.plain, r.now = logs[0], logs[1], r.now.Add(time.Second)
-	r.e.StepClock()
+	r.l, r.plain = logs[0], logs[1]
+	r.wake()
 	return r
+}
+
+// pass lets time pass.
+func (r *cachingRig) pass(d time.Duration) {
+	r.now = r.now.Add(d)
+	r.e.StepClock()
+	r.flush()
+}
+
+// wake gives the caching log a record, and lets the directory name the log.
+func (r *cachingRig) wake() {
+	r.cached(r.l)
+	r.flush()
+	r.pass(time.Second)
 }
 
 // cached appends a batch, and reports whether it is acknowledged at once.
@@ -62,10 +79,10 @@ func (r *cachingRig) reopen() bool {
 
 func TestOnlyANamedCachingLogAcknowledgesFromMemory(t *testing.T) {
 	r := newCachingRig(t)
-	if r.cached(r.plain) || !r.cached(r.l) || r.l.DurableEnd() > 0 {
+	if r.cached(r.plain) || !r.cached(r.l) || r.l.DurableEnd() > 1 {
 		t.Fatal("only the caching log must acknowledge before the flush")
 	}
-	if r.flush(); r.l.DurableEnd() != 1 || r.l.s.CachedFor() != 0 {
+	if r.flush(); r.l.DurableEnd() != 2 || r.l.s.CachedFor() != 0 {
 		t.Error("the flush was put off")
 	}
 	if r.plain.SetConfig(cachingConfig); r.cached(r.plain) {
@@ -95,11 +112,98 @@ func TestDoubtLastsUntilItIsEnded(t *testing.T) {
 		"turning it off": func() { r.l.SetConfig(LogConfig{}); r.flush(); r.e.StepClock() },
 	} {
 		r.l.SetConfig(cachingConfig)
-		r.e.StepClock()
+		r.wake()
 		cached, want := r.cached(r.l), r.l.AppendedEnd()
 		if end(); !cached || r.reopen() || r.l.AppendedEnd() != want {
 			t.Errorf("after %s the log is in doubt, or ends at %d and not at %d", name, r.l.AppendedEnd(), want)
 		}
+	}
+}
+
+func TestOnlyALogThatHasLatelyCachedIsInDoubt(t *testing.T) {
+	for name, c := range map[string]struct {
+		before func(r *cachingRig)
+		want   bool
+	}{
+		"a short pause": {func(r *cachingRig) { r.pass(2 * time.Second) }, true},
+		"a long pause":  {func(r *cachingRig) { r.pass(restAfter) }, false},
+		"a long pause of the disk": {func(r *cachingRig) {
+			r.cached(r.l)
+			r.now = r.now.Add(time.Hour)
+			r.e.StepClock()
+		}, true},
+		"a record after a long pause": {func(r *cachingRig) { r.pass(restAfter); r.wake() }, true},
+		"transactions": {func(r *cachingRig) {
+			r.pass(restAfter)
+			(&txnLog{Log: r.l, t: t, start: 1}).write()
+			r.pass(time.Second)
+		}, false},
+	} {
+		r := newCachingRig(t)
+		r.plain.SetConfig(cachingConfig) // it never gets a record
+		if c.before(r); r.reopen() != c.want {
+			t.Errorf("after %s the log must be in doubt: %t", name, c.want)
+		}
+	}
+}
+
+// onNaming calls f at each write to the file of unflushed logs, with its size.
+func (r *cachingRig) onNaming(f func(bytes int)) {
+	r.disk.SetFaults(func(op simdisk.Op) simdisk.Fault {
+		if op.Kind == simdisk.Write && strings.Contains(op.Path, format.UnflushedName) {
+			f(op.Len)
+		}
+		return simdisk.Fault{}
+	})
+}
+
+func TestALogThatWakesWhileTheFileLosesItWaitsForItsFlush(t *testing.T) {
+	r, writes := newCachingRig(t), 0
+	r.onNaming(func(int) {
+		if writes++; r.cached(r.l) {
+			t.Errorf("a record was acknowledged from memory during write %d", writes)
+		}
+	})
+	r.pass(restAfter)
+	if r.pass(time.Millisecond); writes != 2 || !r.cached(r.l) || !r.reopen() {
+		t.Errorf("after %d writes the log is not named again", writes)
+	}
+}
+
+func TestABusyLogStaysNamedWithoutWrites(t *testing.T) {
+	r := newCachingRig(t)
+	r.onNaming(func(int) { t.Error("the file was written") })
+	for range 20 {
+		if !r.cached(r.l) {
+			t.Fatal("a record waits for its flush")
+		}
+		r.pass(time.Second)
+	}
+}
+
+func TestLogsThatWakeAndRestAtRandomCostFewWrites(t *testing.T) {
+	const seconds, logCount = 10, 300
+	r, rng, specs := newCachingRig(t), rand.New(rand.NewPCG(1, 1)), make([]LogSpec, logCount)
+	for i := range specs {
+		specs[i] = LogSpec{TopicID: TopicID{3}, Topic: "many", Partition: int32(i), Config: cachingConfig}
+	}
+	logs, cached := must.Get(r.e.CreateLogs(specs)), 0
+	var cost time.Duration
+	r.onNaming(func(bytes int) { cost += namingPause + time.Duration(bytes)*time.Second/namingBytesPerSecond })
+	for range seconds * 20 {
+		for range 5 {
+			if r.cached(logs[rng.IntN(logCount)]) {
+				cached++
+			}
+		}
+		r.pass(50 * time.Millisecond)
+		r.e.StepBackground()
+	}
+	if limit := seconds*time.Second + namingBurst + 2*namingPause; cost > limit || cached == 0 {
+		t.Errorf("the writes have used up %v of %v, and %d records were cached", cost, limit, cached)
+	}
+	if r.pass(restAfter); len(r.e.unflushed.ids) > 0 || r.e.noteUnflushed() != 0 {
+		t.Errorf("%d idle logs are still named, or their thread does not sleep", len(r.e.unflushed.ids))
 	}
 }
 
@@ -158,16 +262,40 @@ func TestTransactionsWaitForTheFlush(t *testing.T) {
 	}
 }
 
+// sendSequence appends a batch of producer 7.
+func sendSequence(l *Log, epoch, sequence int32) error {
+	b := batch.NewBuilder(0, 0)
+	b.SetProducer(7, 0, sequence)
+	b.Append(1000, nil, nil, nil)
+	raw := b.Build()
+	_, err := l.Append(AppendRequest{Batch: raw, Header: must.Get(batch.ParseHeader(raw)), LeaderEpoch: epoch})
+	return err
+}
+
+func TestProducerGoesOnAfterALossWhateverTheSettingIs(t *testing.T) {
+	for name, settings := range map[string][]LogConfig{"before the restart": {{}}, "after the restart": {cachingConfig, {}}} {
+		r := newCachingRig(t)
+		must.OK(t, errors.Join(sendSequence(r.l, 1, 0), sendSequence(r.plain, 1, 0)))
+		r.flush()
+		r.reopen()
+		for _, cfg := range settings {
+			r.l.SetConfig(cfg)
+			r.l.EndDoubt()
+		}
+		for l, want := range map[*Log]error{r.l: nil, r.plain: producer.ErrOutOfOrderSequence} {
+			l.SetConfig(LogConfig{})
+			l.SetLostEpoch(2)
+			must.OK(t, l.BeginEpoch(2))
+			if first, again := sendSequence(l, 2, 5), sendSequence(l, 2, 5); first == nil || !errors.Is(again, want) {
+				t.Errorf("caching has ended %s: a gap in %s gets %v and then %v, want %v", name, l, first, again, want)
+			}
+		}
+	}
+}
+
 func TestProducerMaySkipWhatTheLogHasLost(t *testing.T) {
 	r := newCachingRig(t)
-	send := func(epoch, sequence int32) error {
-		b := batch.NewBuilder(0, 0)
-		b.SetProducer(7, 0, sequence)
-		b.Append(1000, nil, nil, nil)
-		raw := b.Build()
-		_, err := r.l.Append(AppendRequest{Batch: raw, Header: must.Get(batch.ParseHeader(raw)), LeaderEpoch: epoch})
-		return err
-	}
+	send := func(epoch, sequence int32) error { return sendSequence(r.l, epoch, sequence) }
 	for sequence := range int32(10) {
 		must.OK(t, send(1, sequence))
 	}

@@ -52,7 +52,7 @@ func (e *Engine) shutdown(ctx context.Context) error {
 		}
 	}
 	if err == nil && e.Failed() == nil {
-		_ = e.writeUnflushed(true)
+		_ = e.writeUnflushed()
 	}
 	e.stopDrivers.Store(true)
 	for _, s := range e.shards {

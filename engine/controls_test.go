@@ -181,6 +181,23 @@ func TestLogBeforeALaterOneStaysDropped(t *testing.T) {
 	}
 }
 
+func TestSimulationNoticesLogsThatAreNotNamed(t *testing.T) {
+	for name, rule := range map[string]*bool{"CachedUnnamed": &disabledrules.CachedUnnamed, "RestsUnflushed": &disabledrules.RestsUnflushed} {
+		t.Run(name, func(t *testing.T) {
+			disabledrules.Disable(t, rule)
+			for _, seed := range seedsFor(rule, 400) {
+				s := newSim(t, seed)
+				s.soft, s.caching = true, true
+				if what := s.runSoft(); strings.Contains(what, "is not in doubt") {
+					t.Logf("seed %d: %s", seed, what)
+					return
+				}
+			}
+			t.Fatal("nothing was noticed")
+		})
+	}
+}
+
 func TestUnboundedCachingIsNoticed(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.CachedForEver)
 	if cachedBesideAStalledDisk(t, 200) <= time.Second {

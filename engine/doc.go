@@ -81,7 +81,7 @@
 //   - Five goroutines a shard, which may block: the mover (moveQueue.run), the checkpointer, which runs walWitness, purge and walEraser too, the keeper
 //     (keptLog.run), and tendSlabs, which faults in free slabs and sizes the cache.
 //   - Goroutines that exist only while they have work: further movers on a device with a long latency, and the loaders of expected pages.
-//   - One goroutine each for housekeeping, retention, compaction, the reclaimer of kept files with the scrubber, orphan files, and the space of deleted files.
+//   - One goroutine each for housekeeping, the file of unflushed logs, retention, compaction, the reclaimer of kept files with the scrubber, orphan files, and the space of deleted files.
 //   - Some calls block and must not be made on an event loop: CreateLogs, DropLogs, Truncate, Reset, SetLogStart, Read
 //     with MayBlock, Open, Close. Observer.Deleted runs at the end of SetLogStart, which retention calls too.
 //
@@ -105,6 +105,7 @@
 //	        ProducerMemory.mu  the shares of the topics
 //	Shard.polling              Poll against release; outermost on the driver, which takes Log.mu and the locks below it
 //	unflushed.mu               held during I/O; Engine.mu and Log.endMu are taken inside
+//	unflushed.wokenMu          the logs that wait for that file; taken inside Log.endMu, nothing inside
 //	Engine.metaMu              held during I/O; only purge.mu is taken inside
 //	device.mu                  the demand for kept files; only the lock of segments.DeviceWrites is taken inside
 //	gate.Gate.mu, .judging     the queue and the verdicts of a device's gate; only the lock of capacity.Model is taken inside

@@ -76,6 +76,7 @@ func (e *Engine) Start() {
 		e.backgroundAs("keeper", s.kept.run)
 	}
 	e.backgroundAs("housekeeping", e.runHousekeeping)
+	e.backgroundAs("housekeeping", e.runUnflushed)
 	e.backgroundAs("retention", e.runRetention)
 	e.backgroundAs("compaction", e.runCompaction)
 	e.backgroundAs("move-out", e.runReclaimer)
@@ -116,7 +117,7 @@ func (e *Engine) startDriver(s *Shard) {
 	})
 }
 
-// runHousekeeping does what has a deadline: Marks, the names of caching logs, and the check of the disk's room.
+// runHousekeeping does what has a deadline: Marks, and the check of the disk's room.
 func (e *Engine) runHousekeeping(quit <-chan struct{}) {
 	tick := cadence.NewTicker(housekeepingTick) // wakes a thread; what it does then has its time from Options.Now
 	defer tick.Stop()
@@ -131,7 +132,6 @@ func (e *Engine) runHousekeeping(quit <-chan struct{}) {
 		for _, s := range e.shards {
 			s.housekeep(now)
 		}
-		e.noteUnflushed()
 		if now.Sub(lastSpace) >= spaceTick || now.Before(lastSpace) {
 			lastSpace = now
 			e.measureRate()

@@ -142,6 +142,7 @@ func Open(o Options) (*Engine, error) {
 		eraser:    disk.NewEraser(),
 	}
 	e.fs = patientFS{o.FS, e}
+	e.unflushed.wake = make(chan struct{}, 1)
 	e.reclaimers.puncher.e, e.reclaimers.moveOut.e, e.reclaimers.scrubber.e = e, e, e
 	e.cleaner = compact.New(e.cleanerOptions())
 	if err := e.open(); err != nil {

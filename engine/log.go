@@ -166,8 +166,7 @@ func (l *Log) config() *LogConfig { return l.cfg.Load() }
 // Config returns the settings in force.
 func (l *Log) Config() LogConfig { return *l.config() }
 
-// SetConfig changes the settings. When Caching is turned on, acknowledgements still wait for flushes
-// until the directory has noted it, a moment later.
+// SetConfig changes the settings.
 func (l *Log) SetConfig(c LogConfig) {
 	c = c.withDefaults()
 	was := l.cfg.Swap(&c)
@@ -176,8 +175,11 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.e.purges.lowering.asked.Add(1)
 	}
 	l.stable.SetIndexInterval(indexInterval(&c))
-	if c.Caching != was.Caching {
-		l.e.unflushed.due.Store(true)
+	if c.Caching || l.InDoubt() {
+		l.caching.hasCached.Store(true)
+	}
+	if was.Caching && !c.Caching {
+		l.e.unflushed.review()
 	}
 }
 

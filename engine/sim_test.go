@@ -734,6 +734,7 @@ func (s *sim) step() {
 	}
 	s.stepKept()
 	s.stepCache()
+	s.stepNames()
 	switch n := s.rng.IntN(100); {
 	case n < 45:
 		s.append()
@@ -1100,6 +1101,14 @@ func (s *sim) beginEpoch() {
 	m.epoch++
 	m.pending = append(m.pending, modelOp{kind: format.RecordEpochStart, base: end, epoch: m.epoch, ackAt: math.MaxInt64})
 	s.log("epoch %d of %s from %d", m.epoch, m.name, end)
+}
+
+// stepNames lets caching logs wake and rest, whatever their flushes do.
+func (s *sim) stepNames() {
+	if s.caching && s.rng.IntN(8) == 0 {
+		s.clock = s.clock.Add([]time.Duration{0, namingPause, namingPause, restAfter}[s.rng.IntN(4)])
+		s.e.noteUnflushed()
+	}
 }
 
 // relax changes whether a log acknowledges before it flushes.

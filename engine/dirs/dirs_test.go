@@ -118,8 +118,7 @@ func TestMissingDirectoryIsNeitherFormattedNorReplaced(t *testing.T) {
 
 func TestCachingLogStaysInDoubtWhileItsDiskIsAbsent(t *testing.T) {
 	n := threeDisks(t)
-	n.log(key(1, 1)).SetConfig(engine.LogConfig{Caching: true})
-	n.List()[1].e.StepClock()
+	n.cache(key(1, 1))
 	n.absent()
 	if n.start(); !n.log(key(1, 1)).InDoubt() || n.log(key(1, 0)).InDoubt() {
 		t.Error("only the caching log must be in doubt")
@@ -128,8 +127,7 @@ func TestCachingLogStaysInDoubtWhileItsDiskIsAbsent(t *testing.T) {
 
 func TestMovedLogStaysInDoubt(t *testing.T) {
 	n, k := threeDisks(t), key(1, 1)
-	n.log(k).SetConfig(engine.LogConfig{Caching: true})
-	n.List()[1].e.StepClock()
+	n.cache(k)
 	n.kill()
 	n.start()
 	n.move(k, "/c")
@@ -139,6 +137,14 @@ func TestMovedLogStaysInDoubt(t *testing.T) {
 	if n.wantLayout("/a online 1; /b online 0; /c online 2; "); !n.log(k).InDoubt() {
 		t.Error("the move has ended the doubt")
 	}
+}
+
+// cache makes a log one that acknowledges from memory.
+func (n *node) cache(k Key) {
+	l := n.log(k)
+	l.SetConfig(engine.LogConfig{Caching: true, CachedMillis: 1000})
+	n.write(k, max(l.LeaderEpoch(), 0), 1, 10)
+	l.Engine().StepClock()
 }
 
 // absent starts the node once without the disk /b.

@@ -216,6 +216,10 @@ const (
 	RebuildInSync = false
 	// DoubtForgotten: a log that may have lost cached records counts as complete.
 	DoubtForgotten = false
+	// CachedUnnamed: a log acknowledges from memory before its directory names it.
+	CachedUnnamed = false
+	// RestsUnflushed: a directory stops naming an idle log whose acknowledged records are not flushed.
+	RestsUnflushed = false
 	// CachedForEver: a caching log acknowledges from memory however long its flushes take.
 	CachedForEver = false
 	// LastCopyCached: a leader that is alone in the ISR acknowledges acks=all from memory.
