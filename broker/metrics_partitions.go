@@ -42,7 +42,8 @@ func (b *Broker) writePartitions(w io.Writer) {
 		{"log_end_offset", "Offset after the last record; its rate is the records produced.", func(p *replica.Partition) int64 { return p.Log().AppendedEnd() }},
 		{"high_watermark", "Offset after the last record that consumers may read.", (*replica.Partition).HighWatermark},
 		{"last_stable_offset_lag", "Records from the last stable offset to the high watermark, which read_committed consumers cannot read because a transaction is open.", func(p *replica.Partition) int64 {
-			return max(p.HighWatermark()-p.LastStableOffset(), 0)
+			hw := p.HighWatermark()
+			return max(hw-p.Log().LastStableOffset(hw), 0)
 		}},
 		{"log_start_offset", "Offset of the oldest record.", func(p *replica.Partition) int64 { return p.Log().LogStartOffset() }},
 		{"size_bytes", "Bytes of the leader's log.", func(p *replica.Partition) int64 { return p.Log().SizeBytes() }},

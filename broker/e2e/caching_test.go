@@ -1,14 +1,13 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"millrace/broker/config"
+	"millrace/engine"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/must"
 	"millrace/internal/testkit/testcluster"
@@ -78,6 +77,32 @@ func (a cachingAdmin) wantRefusal(err error, words ...string) {
 	}
 }
 
+// awaitCached produces until a record is acknowledged that the silent device has not flushed. The first records wait for the flush, until
+// the data directory names the log.
+func (a cachingAdmin) awaitCached(topic string, silent *atomic.Bool) *engine.Log {
+	a.t.Helper()
+	log := a.b.Partitions.Get(topic, 0).Log()
+	eventually.True(a.t, "an acknowledgement before the flush in "+topic, func() bool {
+		before, acked := log.AppendedEnd(), make(chan error, 1)
+		silent.Store(true)
+		a.c.Produce(a.t.Context(), &kgo.Record{Topic: topic}, func(_ *kgo.Record, err error) { acked <- err })
+		eventually.True(a.t, "the append", func() bool { return log.AppendedEnd() > before })
+		cached := log.DurableEnd() < log.AckEnd()
+		if !cached {
+			resume(log, silent)
+		}
+		must.OK(a.t, <-acked)
+		return cached
+	})
+	return log
+}
+
+// resume ends the silence of a log's device.
+func resume(log *engine.Log, silent *atomic.Bool) {
+	silent.Store(false)
+	log.Shard().Announce(true)
+}
+
 func TestWriteCachingIsSetAndDescribed(t *testing.T) {
 	t.Parallel()
 	b, _ := testcluster.StartBroker(t, t.TempDir())
@@ -131,22 +156,42 @@ func TestWriteCachingBeginsWithItsMetadataLevel(t *testing.T) {
 	must.OK(t, errors.Join(a.create("later", "true"), a.alter("earlier", "true"), a.alter("", "true")))
 	for _, topic := range []string{"earlier", "later"} {
 		a.want(topic, "true", kmsg.ConfigSourceDynamicTopicConfig)
-		log := b.Partitions.Get(topic, 0).Log()
-		// The first records may still wait for the flush, until the data directory names the log.
-		eventually.True(t, "an acknowledgement before the flush in "+topic, func() bool {
-			silent.Store(true)
-			defer silent.Store(false)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			acked := make(chan error, 1)
-			a.c.Produce(t.Context(), &kgo.Record{Topic: topic}, func(_ *kgo.Record, err error) { acked <- err })
-			select {
-			case err := <-acked:
-				must.OK(t, err)
-				return log.DurableEnd() < log.AckEnd()
-			case <-ctx.Done():
-				return false
-			}
-		})
+		resume(a.awaitCached(topic, &silent), &silent)
+	}
+}
+
+func TestReadCommittedGetsOnlyFlushedRecords(t *testing.T) {
+	t.Parallel()
+	var silent atomic.Bool
+	b, _ := testcluster.StartBroker(t, t.TempDir(), silentDevice(&silent))
+	defer silent.Store(false)
+	a := cachingAdmin{t, b, testcluster.Client(t, b)}
+	must.OK(t, a.create("clicks", "true"))
+	a.want("clicks", "true", kmsg.ConfigSourceDynamicTopicConfig)
+	log := a.awaitCached("clicks", &silent)
+	flushed, end := log.DurableEnd(), log.AppendedEnd()
+
+	admin := kadm.NewClient(a.c)
+	committed, _ := must.Get(admin.ListCommittedOffsets(testcluster.Context(t), "clicks")).Lookup("clicks", 0)
+	latest, _ := must.Get(admin.ListEndOffsets(testcluster.Context(t), "clicks")).Lookup("clicks", 0)
+	if committed.Offset != flushed || latest.Offset != end {
+		t.Errorf("the ends are %d for read_committed and %d for others, want %d and %d", committed.Offset, latest.Offset, flushed, end)
+	}
+	fetch := func(isolation int8, waitMillis int32) []byte {
+		req := testcluster.FetchRequest(11, "clicks", 0)
+		req.IsolationLevel, req.MaxWaitMillis, req.Topics[0].Partitions[0].FetchOffset = isolation, waitMillis, flushed
+		req.Topics[0].TopicID = b.Partitions.Get("clicks", 0).TopicID
+		return testcluster.Ask(t, a.c, req).Topics[0].Partitions[0].RecordBatches
+	}
+	if len(fetch(0, 0)) == 0 || len(fetch(1, 0)) > 0 {
+		t.Error("only read_uncommitted must get the record before its flush")
+	}
+	fetches := b.Requests[kmsg.Fetch].Load()
+	go func() {
+		defer resume(log, &silent)
+		eventually.True(t, "the Fetch is under way", func() bool { return b.Requests[kmsg.Fetch].Load() > fetches })
+	}()
+	if len(fetch(1, 600_000)) == 0 {
+		t.Error("the flush has not ended the wait with the record")
 	}
 }

@@ -117,10 +117,6 @@ func (p *Partition) Log() *engine.Log { return p.log }
 // HighWatermark returns the offset after the last record that consumers may see.
 func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 
-// LastStableOffset returns the offset after the last record that read_committed consumers may see. It moves back only
-// after an unclean election.
-func (p *Partition) LastStableOffset() int64 { return p.log.LastStableOffset(p.hw.Load()) }
-
 // LeaderEpoch returns the newest leader epoch that the partition knows, and whether this broker leads in it.
 func (p *Partition) LeaderEpoch() (epoch int32, leading bool) {
 	p.mu.Lock()
@@ -349,6 +345,7 @@ func (p *Partition) WaitFor(need int64, w AckWaiter, tag int) (acked bool, err e
 // Progress implements engine.Observer. The engine calls it when the flushed end of the log has moved.
 func (p *Partition) Progress(*engine.Log) {
 	p.mu.Lock()
+	p.noteFlush()
 	switch p.role {
 	case leader:
 		awaited := p.due.awaitsFlush
@@ -357,7 +354,7 @@ func (p *Partition) Progress(*engine.Log) {
 			p.WakeWatchers()
 		}
 	case follower:
-		p.mu.Unlock()
+		p.unlockAndWakeStable()
 		p.set.replicator.Stored(p)
 	default:
 		p.mu.Unlock()

@@ -38,6 +38,29 @@ func (p *Partition) markerRequest(m *producer.Marker) engine.AppendRequest {
 	return engine.AppendRequest{Batch: raw, Header: h, Marker: m}
 }
 
+// LastStableOffset returns the offset after the last record that read_committed consumers may see. It moves back only
+// after an unclean election. It passes no record that this replica has only in memory, so that such a consumer commits no offset
+// that a crash can give to another record.
+func (p *Partition) LastStableOffset() int64 {
+	return min(p.log.LastStableOffset(p.hw.Load()), max(p.log.DurableEnd(), p.log.LogStartOffset()))
+}
+
+// noteFlush lets the last stable offset follow the end of the flushed records. mu must be held.
+func (p *Partition) noteFlush() {
+	if p.stable < p.hw.Load() {
+		p.moveStable()
+	}
+}
+
+// unlockAndWakeStable unlocks mu, which must be held, and calls the watchers of the last stable offset if that has moved.
+func (p *Partition) unlockAndWakeStable() {
+	if p.due.stableMoved {
+		p.unlockAndAnswer(false, takeWaiters(), nil, true)
+	} else {
+		p.mu.Unlock()
+	}
+}
+
 // moveStable records a move of the last stable offset; unlockAndAnswer then calls its watchers. mu must be held.
 func (p *Partition) moveStable() {
 	if stable := p.LastStableOffset(); stable > p.stable {

@@ -165,7 +165,7 @@ func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOff
 	log := p.Log()
 	end := p.HighWatermark()
 	if isolation == 1 {
-		end = log.LastStableOffset(end)
+		end = p.LastStableOffset()
 	}
 	found := func(f replica.Found, err error) {
 		switch {

@@ -55,7 +55,7 @@ func (s *standstills) look(partitions *replica.Set, now time.Time) {
 				continue
 			}
 			end := p.HighWatermark()
-			switch stable := p.LastStableOffset(); {
+			switch stable := p.Log().LastStableOffset(end); {
 			case stable >= end:
 			case before[p].producer != nil && before[p].stable == stable:
 				all[p] = before[p]
