@@ -29,7 +29,7 @@ type cachingState struct {
 	naming     naming       // guarded by Log.endMu
 	usedAt     int64        // Engine.sinceOpened when it last had a batch to acknowledge from memory; guarded by Log.endMu
 	inDoubt    atomic.Bool  // see InDoubt
-	hasCached  atomic.Bool  // the log has had LogConfig.Caching, or has been in doubt, since the directory was opened
+	hasCached  atomic.Bool  // the log has had LogConfig.Caching, or has been in doubt, since the directory was opened; see SetLostEpoch
 	flushUntil atomic.Int64 // end of the newest batch that is never acknowledged from memory
 	lostEpoch  atomic.Int32 // see SetLostEpoch
 	// gaps has the earliest batch that confirmGap has refused, by producer id. Log.mu guards it.
@@ -72,8 +72,13 @@ func (l *Log) noteCached() {
 }
 
 // SetLostEpoch names the newest leader epoch at whose start acknowledged records may have been lost, or 0. A log that has cached, whatever
-// its settings are by now, accepts one gap in the sequence of each producer from before it.
-func (l *Log) SetLostEpoch(epoch int32) { l.caching.lostEpoch.Store(epoch) }
+// its settings are by now, accepts one gap in the sequence of each producer from before it. cached means that the partition has, if
+// only on other replicas or before the directory was opened.
+func (l *Log) SetLostEpoch(epoch int32, cached bool) {
+	if l.caching.lostEpoch.Store(epoch); cached {
+		l.caching.hasCached.Store(true)
+	}
+}
 
 // lostAt returns the offset at which that epoch begins, or -1 if no gap is accepted. mu must be held.
 func (l *Log) lostAt() int64 {

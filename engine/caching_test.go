@@ -284,7 +284,7 @@ func TestProducerGoesOnAfterALossWhateverTheSettingIs(t *testing.T) {
 		}
 		for l, want := range map[*Log]error{r.l: nil, r.plain: producer.ErrOutOfOrderSequence} {
 			l.SetConfig(LogConfig{})
-			l.SetLostEpoch(2)
+			l.SetLostEpoch(2, false)
 			must.OK(t, l.BeginEpoch(2))
 			if first, again := sendSequence(l, 2, 5), sendSequence(l, 2, 5); first == nil || !errors.Is(again, want) {
 				t.Errorf("caching has ended %s: a gap in %s gets %v and then %v, want %v", name, l, first, again, want)
@@ -303,7 +303,7 @@ func TestProducerMaySkipWhatTheLogHasLost(t *testing.T) {
 	if err := send(3, 15); !errors.Is(err, producer.ErrOutOfOrderSequence) {
 		t.Errorf("a gap without a loss: %v", err)
 	}
-	if r.l.SetLostEpoch(3); !errors.Is(send(3, 1), producer.ErrOutOfOrderSequence) {
+	if r.l.SetLostEpoch(3, false); !errors.Is(send(3, 1), producer.ErrOutOfOrderSequence) {
 		t.Error("the log stores an old batch again")
 	}
 	for sequence, want := range map[int32]bool{10: false, 15: true} {

@@ -132,6 +132,8 @@ func apply(m *Image, index uint64, c decodable) (*Image, Result, error) {
 		now.movePartitions(c, &r)
 	case *ReportSpace:
 		now.reportSpace(c, &r)
+	case *RecoverPartitions:
+		now.recoverPartitions(c, &r)
 	default:
 		panic(fmt.Sprintf("BUG: no apply for %T", c))
 	}

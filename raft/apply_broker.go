@@ -2,6 +2,7 @@ package raft
 
 import (
 	"maps"
+	"slices"
 
 	"millrace/internal/disabledrules"
 )
@@ -227,8 +228,8 @@ func (t *Topic) changePartitions(f func(*Topic, *Partition) *Partition) *Topic {
 	return n
 }
 
-// begin raises the leader epoch if the broker leads the partition already. Otherwise it elects the broker if there is
-// no leader and the broker is in the ISR or ELR.
+// begin raises the leader epoch if the broker leads the partition already. Otherwise it elects the broker if no
+// replica is elected and the broker is in the ISR or ELR.
 func (m *Image) begin(t *Topic, p *Partition, id int32) *Partition {
 	switch {
 	case p.Leader == id:
@@ -236,10 +237,10 @@ func (m *Image) begin(t *Topic, p *Partition, id int32) *Partition {
 		n.LeaderEpoch++
 		n.PartitionEpoch++
 		return &n
-	case p.Leader == NoLeader && (contains(p.ISR, id) || contains(p.ELR, id)) && !contains(p.Offline, id):
+	case p.Elected() == NoLeader && p.Eligible(id) && !contains(p.Offline, id):
 		n := *p
 		n.PartitionEpoch++
-		n.lead(id, m.elrLimit(t, p))
+		m.appoint(t, &n, id)
 		return &n
 	default:
 		return p
@@ -249,13 +250,13 @@ func (m *Image) begin(t *Topic, p *Partition, id int32) *Partition {
 // leave removes a broker from the ISR and from leadership. The broker stays eligible (ELR) as long as nothing is
 // acknowledged without it: while the ISR is below min.insync.replicas, and as Image.KeepsEligible describes.
 func (m *Image) leave(t *Topic, p *Partition, id int32) *Partition {
-	if p.Leader != id && !contains(p.ISR, id) {
+	if p.Elected() != id && !contains(p.ISR, id) {
 		return p
 	}
 	n := *p
 	m.shrinkISR(t, &n, id)
 	n.PartitionEpoch++
-	if p.Leader == id {
+	if p.Elected() == id {
 		m.elect(t, &n)
 	}
 	return &n
@@ -263,13 +264,13 @@ func (m *Image) leave(t *Topic, p *Partition, id int32) *Partition {
 
 // forget removes a broker that lost its data from ISR and ELR.
 func (m *Image) forget(t *Topic, p *Partition, id int32) *Partition {
-	if p.Leader != id && !contains(p.ISR, id) && !contains(p.ELR, id) {
+	if p.Leader != id && !p.Eligible(id) {
 		return p
 	}
 	n := *p
 	n.ISR, n.ELR = without(p.ISR, id), without(p.ELR, id)
 	n.PartitionEpoch++
-	if p.Leader == id {
+	if p.Elected() == id {
 		m.elect(t, &n)
 	}
 	return &n
@@ -299,23 +300,32 @@ func (p *Partition) setISR(isr []int32, minISR int) {
 
 // elect chooses a leader from the ISR, else from the ELR, in the order of Replicas. Within each list, brokers that
 // are being drained come last.
-func (m *Image) elect(t *Topic, p *Partition) { p.elect(m.elrLimit(t, p), m.Live, m.willing) }
+func (m *Image) elect(t *Topic, p *Partition) { m.appoint(t, p, p.first(m.Live, m.willing)) }
 
-// elect is Image.elect with conditions on the candidates. Later conditions are stricter and are tried first.
-func (p *Partition) elect(minISR int, may ...func(int32) bool) {
+// first returns the eligible replica that an election prefers, or NoLeader. Later conditions are stricter and are tried first.
+func (p *Partition) first(may ...func(int32) bool) int32 {
 	// The whole ISR comes before the ELR, even if its brokers are being drained: an election from the ELR shrinks the
 	// ISR to one.
 	for _, ids := range [][]int32{p.ISR, p.ELR} {
-		for i := len(may) - 1; i >= 0; i-- {
+		for _, may := range slices.Backward(may) {
 			for _, id := range p.Replicas {
-				if contains(ids, id) && may[i](id) && !contains(p.Offline, id) {
-					p.lead(id, minISR)
-					return
+				if contains(ids, id) && may(id) && !contains(p.Offline, id) {
+					return id
 				}
 			}
 		}
 	}
-	p.lead(NoLeader, minISR)
+	return NoLeader
+}
+
+// appoint makes an eligible replica the leader. One of the ELR becomes the candidate of a recovery instead, if there are other logs
+// to compare. id may be NoLeader.
+func (m *Image) appoint(t *Topic, p *Partition, id int32) {
+	if contains(p.ELR, id) && len(p.Replicas) > 1 && m.Level >= RecoveryLevel {
+		p.recover(id)
+		return
+	}
+	p.lead(id, m.elrLimit(t, p))
 }
 
 // lead makes id the leader in a new epoch. A leader from the ELR is the whole ISR: it has every acknowledged record,
@@ -324,7 +334,7 @@ func (p *Partition) lead(id int32, minISR int) {
 	if p.Leader != NoLeader {
 		p.LastLeader = p.Leader
 	}
-	p.Leader = id
+	p.Leader, p.Recovery = id, nil
 	p.LeaderEpoch++
 	if id != NoLeader && !contains(p.ISR, id) {
 		p.ISR, p.ELR = []int32{id}, without(p.ELR, id)

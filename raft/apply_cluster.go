@@ -253,6 +253,9 @@ func (e *topicEdits) reassign(c *Reassignment, reason MoveReason) ItemResult {
 	// the ISR or ELR.
 	given := minus(p.Adding, c.Replicas)
 	given = minus(given, append(slices.Clone(p.ISR), p.ELR...))
+	if m.needsReplicas(p, given) {
+		given = nil
+	}
 	n.Removing = minus(minus(p.Replicas, c.Replicas), given)
 	n.Replicas = append(slices.Clone(c.Replicas), n.Removing...)
 	if slices.Equal(n.Replicas, p.Replicas) && slices.Equal(n.Adding, p.Adding) && slices.Equal(n.Removing, p.Removing) {
@@ -292,6 +295,9 @@ func (e *topicEdits) cancelReassignment(t *Topic, partition int32, p *Partition)
 	n.Adding, n.Removing, n.MoveReason = nil, nil, MoveByOperator
 	if len(n.ISR) == 0 && len(p.ISR) > 0 || len(n.ISR)+len(n.ELR) == 0 && len(p.ELR) > 0 {
 		return item(InvalidReplicaAssignment, "%s-%d: only replicas that would be removed have all records", t.Name, partition)
+	}
+	if m.needsReplicas(p, p.Adding) {
+		return item(InvalidReplicaAssignment, "%s-%d keeps its replicas until it has a leader, because any of them may have records that the others lack", t.Name, partition)
 	}
 	n.PartitionEpoch++
 	n.lowerELR(m, t, p)

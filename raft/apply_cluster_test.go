@@ -517,6 +517,9 @@ func randomClusterCommand(rng *rand.Rand, m *Image) Command {
 		b = &Broker{ID: id, Epoch: 3}
 	}
 	t := m.TopicByID(testUUID(rng.IntN(12) + 1))
+	if m.Level >= RecoveryLevel && t != nil && rng.IntN(6) == 0 {
+		return randomVerdict(rng, m, t, b)
+	}
 	switch rng.IntN(29) {
 	case 0, 1, 2:
 		c := RegisterBrokerV2{RegisterBroker: RegisterBroker{

@@ -132,25 +132,27 @@ func (e *topicEdits) electLeader(c *Election) ItemResult {
 	case c.PartitionEpoch != p.PartitionEpoch:
 		return item(InvalidPartitionEpoch, "%s-%d is at %d", t.Name, c.Partition, p.PartitionEpoch)
 	case p.Leader != NoLeader && c.Leader != NoBroker && c.Unclean && m.Level >= CachingLevel:
-		return e.acceptLoss(t, p, c)
-	case p.Leader != NoLeader && p.Leader == c.Leader:
-		return item(ElectionNotNeeded, "%s-%d is led by %d", t.Name, c.Partition, p.Leader)
+		return e.replaceLeader(t, p, c)
+	}
+	clean := func(id int32) bool { return m.Serves(p, id) && (c.Leader == NoBroker || id == c.Leader) }
+	id := p.first(clean, func(id int32) bool { return clean(id) && m.willing(id) })
+	if p.Elected() != NoLeader && (p.Elected() == c.Leader || p.Elected() == id) || p.Recovery != nil && c.Leader == NoBroker {
+		return item(ElectionNotNeeded, "%s-%d has elected %d", t.Name, c.Partition, p.Elected())
 	}
 	n := *p
 	n.PartitionEpoch++
-	clean := func(id int32) bool { return m.Serves(p, id) && (c.Leader == NoBroker || id == c.Leader) }
-	n.elect(m.elrLimit(t, p), clean, func(id int32) bool { return clean(id) && m.willing(id) })
-	unclean := n.Leader == NoLeader && c.Unclean
+	m.appoint(t, &n, id)
+	unclean := id == NoLeader && c.Unclean
 	if unclean {
 		n.electUnclean(clean)
+		n.LeaderEpoch = p.LeaderEpoch + 1 // both kinds of election have raised it
 	}
-	switch n.Leader {
+	switch n.Elected() {
 	case NoLeader:
 		return item(EligibleLeaderMissing, "%s-%d", t.Name, c.Partition)
 	case p.Leader:
 		return item(ElectionNotNeeded, "%s-%d is led by %d", t.Name, c.Partition, p.Leader)
 	}
-	n.LeaderEpoch = p.LeaderEpoch + 1 // both kinds of election may have raised it
 	if unclean && m.Level >= clusterLevel {
 		n.UncleanEpoch, n.Recovering = n.LeaderEpoch, true
 	}
@@ -158,18 +160,22 @@ func (e *topicEdits) electLeader(c *Election) ItemResult {
 	return ItemResult{}
 }
 
-// acceptLoss makes the log of a replica authoritative, although the partition has a leader. That leader asks for it if all replicas
-// that had the acknowledged records may have lost some from their memory, and names the one that has most.
-func (e *topicEdits) acceptLoss(t *Topic, p *Partition, c *Election) ItemResult {
+// replaceLeader is an unclean election in a partition that has a leader. Below RecoveryLevel it stands for the verdicts that accept a loss.
+func (e *topicEdits) replaceLeader(t *Topic, p *Partition, c *Election) ItemResult {
 	if !contains(p.Replicas, c.Leader) || !e.m.Serves(p, c.Leader) {
 		return item(EligibleLeaderMissing, "%s-%d", t.Name, c.Partition)
 	}
 	n := *p
 	n.PartitionEpoch++
-	n.electUnclean(func(id int32) bool { return id == c.Leader })
-	n.UncleanEpoch, n.Recovering = n.LeaderEpoch, len(n.Replicas) > 1
+	n.impose(c.Leader)
 	e.put(t, c.Partition, &n)
 	return ItemResult{}
+}
+
+// impose records the unclean election of a replica.
+func (p *Partition) impose(leader int32) {
+	p.electUnclean(func(id int32) bool { return id == leader })
+	p.UncleanEpoch, p.Recovering = p.LeaderEpoch, len(p.Replicas) > 1
 }
 
 // electUnclean elects any live replica, the last leader first, because its log is probably the longest. The new

@@ -113,6 +113,8 @@ func (w *world) check() {
 				w.t.Fatalf("%s-%d: replicas %v, adding %v, removing %v", t.Name, i, p.Replicas, p.Adding, p.Removing)
 			case len(p.Replicas) == 0 || p.targetSize() < 1:
 				w.t.Fatalf("%s-%d: nothing is left: %+v", t.Name, i, p)
+			case p.Recovery != nil && (p.Leader != NoLeader || len(p.ISR) > 0 || !contains(p.ELR, p.Elected()) || !w.m.Serves(p, p.Elected())):
+				w.t.Fatalf("%s-%d: the recovery %+v does not fit %+v", t.Name, i, p.Recovery, p)
 			case p.Recovering && len(p.ISR) > 1:
 				w.t.Fatalf("%s-%d: recovers and is not alone: %+v", t.Name, i, p)
 			case len(p.ELR) > 0 && len(p.ISR) >= w.m.elrLimit(t, p):
@@ -181,6 +183,7 @@ func (w *world) fence(id int32) {
 func (w *world) unfence(id int32) {
 	w.t.Helper()
 	w.ok(UnfenceBroker{ID: id, BrokerEpoch: w.m.Brokers[id].Epoch, ControllerEpoch: w.m.Controller.Epoch})
+	w.letCandidatesLead()
 }
 
 func TestClusterIsFormedOnce(t *testing.T) {

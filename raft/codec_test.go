@@ -19,6 +19,7 @@ func oneOfEach() []Command {
 		FormCluster{ClusterID: "x", Level: 1, Replicas: []Replica{{ID: 1, NodeID: 2, DirectoryID: testUUID(3)}}, Brokers: []int32{1, -5}},
 		RegisterBroker{1, 2, testUUID(3), testUUID(4), "host", 9092, "rack", 3, true, true},
 		FenceBroker{1, 2, 3},
+		RecoverPartitions{[]Verdict{{testUUID(1), 2, 3, AcceptLoss, 4, 5, []int32{6, 7}}}},
 		UnfenceBroker{1, 2, 3},
 		UnregisterBroker{1, 2},
 		CreateTopics{[]NewTopic{{"a", testUUID(1), true, [][]int32{{1, 2}, {3}}, m}, {Name: "b", ID: testUUID(2)}}},

@@ -78,6 +78,9 @@ const (
 	// Level 12: balancing.
 	kindMovePartitions kind = 56
 	kindReportSpace    kind = 57
+
+	// Level 16: recovery after a crash.
+	kindRecoverPartitions kind = 58
 )
 
 // kinds lists all commands: the level from which each may be applied, and its constructor.
@@ -137,6 +140,8 @@ var kinds = map[kind]struct {
 
 	kindMovePartitions: {BalanceLevel, func() decodable { return new(MovePartitions) }},
 	kindReportSpace:    {BalanceLevel, func() decodable { return new(ReportSpace) }},
+
+	kindRecoverPartitions: {RecoveryLevel, func() decodable { return new(RecoverPartitions) }},
 }
 
 // MaxLevel is the highest metadata level that this version can apply.
@@ -156,7 +161,8 @@ var kinds = map[kind]struct {
 //	13 replicas stay eligible until their leader goes on without them; snapshot version 7
 //	14 replicas that copy their partition again: Partition.Refilling; snapshot version 8
 //	15 write caching: an unclean election may replace or confirm a leader
-const MaxLevel uint16 = 15
+//	16 recovery after a crash is a state of the partition: Partition.Recovery; snapshot version 9
+const MaxLevel uint16 = 16
 
 // CachingLevel is the level from which topics may acknowledge records from memory.
 const CachingLevel uint16 = 15

@@ -83,7 +83,7 @@ type ISRChangeV2 struct {
 	// Lost are replicas outside the ISR that lack acknowledged records, or that can neither append nor serve any.
 	// They leave the ELR. Only valid from LostLevel on.
 	Lost []int32
-	// Flushed is the end of the leader's flushed records, or 0. Only valid from WitnessLevel on.
+	// Flushed is the end of the records that the leader acknowledges, or 0. Only valid from WitnessLevel on.
 	Flushed int64
 	// Refilling are added to Partition.Refilling, unless they stay in the ISR or the ELR. Only valid from RefillLevel on.
 	Refilling []int32

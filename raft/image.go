@@ -119,7 +119,7 @@ type Partition struct {
 	Replicas []int32 // in order of preference
 	ISR      []int32 // in-sync replicas: each has every acknowledged record
 	ELR      []int32 // eligible leader replicas: have left the ISR, and nothing was committed since
-	Leader   int32   // NoLeader while no replica can be elected
+	Leader   int32   // NoLeader while no replica can be elected, and during a Recovery
 	// LeaderEpoch rises with every election and with every registration of the leading broker.
 	LeaderEpoch int32
 	// PartitionEpoch rises with every change of this struct. AlterPartitions uses it for compare-and-set.
@@ -129,9 +129,11 @@ type Partition struct {
 	// Adding and Removing are the replicas that the current reassignment adds and removes. Replicas contains both
 	// until it ends, the target replicas first.
 	Adding, Removing []int32
-	// UncleanEpoch is the leader epoch that the last unclean election began; 0 means none. Only such an election
-	// explains a log that is truncated below the high watermark.
+	// UncleanEpoch is the leader epoch that the last unclean election began; 0 means none.
 	UncleanEpoch int32
+	// LostEpoch is the leader epoch that the last verdict AcceptLoss or ElectUncleanly began; 0 means none. Only these two epochs explain a log that
+	// is truncated below the high watermark.
+	LostEpoch int32
 	// Recovering: the leader was elected uncleanly, and stays alone in the ISR until it sends ISRChangeV2.Recovered.
 	Recovering bool
 	// MoveReason says why the controller has begun the current reassignment.
@@ -145,6 +147,8 @@ type Partition struct {
 	// Refilling are replicas that have given up or lost their log, or are about to, and have not been in the ISR since. Their logs
 	// may lack the oldest records: see RefillLevel.
 	Refilling []int32
+	// Recovery is nil unless a candidate compares the logs of the replicas.
+	Recovery *Recovery
 	// Mirror is nil unless a mirror has created the partition. It changes without PartitionEpoch.
 	Mirror *MirrorPartition
 }

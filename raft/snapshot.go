@@ -15,13 +15,13 @@ import (
 // A snapshot is the whole image in a fixed order, so that equal images have equal bytes:
 //
 //	magic    8 bytes  "MRIMAGE" and the version: 1 below level 2, 2 below level 4, 3 below level 10,
-//	                  4 at level 10, 5 at level 11, 6 at level 12, 7 at level 13, else 8, so that every replica that supports
-//	                  the level can read it
+//	                  4 at level 10, 5 at level 11, 6 at level 12, 7 at level 13, 8 below level 16, else 9, so that every
+//	                  replica that supports the level can read it
 //	body              see appendImage
 //	crc      4 bytes  CRC-32C of everything before it, little endian
 const (
 	snapshotMagic   = "MRIMAGE"
-	snapshotVersion = 8
+	snapshotVersion = 9
 )
 
 // Errors of a snapshot that cannot be used.
@@ -91,8 +91,10 @@ func snapshotVersionOf(level uint16) byte {
 		return 6
 	case level < RefillLevel:
 		return 7
-	default:
+	case level < RecoveryLevel:
 		return 8
+	default:
+		return 9
 	}
 }
 
@@ -286,6 +288,9 @@ func encodeTopic(e *encoder, t *Topic, level uint16) {
 		if level >= RefillLevel {
 			e.int32s(p.Refilling)
 		}
+		if level >= RecoveryLevel {
+			encodeRecovery(e, p)
+		}
 	}
 }
 
@@ -310,6 +315,9 @@ func decodeTopic(d *decoder, level uint16) *Topic {
 		}
 		if level >= RefillLevel {
 			n.Refilling = d.int32s()
+		}
+		if level >= RecoveryLevel {
+			decodeRecovery(d, n)
 		}
 		if slices.Equal(n.Replicas, n.ISR) {
 			n.ISR = n.Replicas // share one slice, as addPartitions does

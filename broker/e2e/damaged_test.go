@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/cluster/membership"
+	"millrace/broker/cluster/recovery"
 	"millrace/engine"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/testcluster"
@@ -179,9 +179,10 @@ func TestStoppedLeaderIsFollowedByWhoComesBack(t *testing.T) {
 	if m, err := kadm.NewClient(f.Client(3)).Metadata(testcluster.Context(t), "t"); err != nil || m.Topics["t"].Partitions[0].Leader != -1 || !errors.Is(m.Topics["t"].Partitions[0].Err, kerr.LeaderNotAvailable) {
 		t.Errorf("clients are told %+v, %v", m.Topics, err)
 	}
-	at := []membership.LogPlace{{Topic: f.Broker(1).Meta.Image().Topic("t").ID, Partition: 0}}
-	if ends, all := f.Broker(3).Member.LogEnds(testcluster.Context(t), map[int32][]membership.LogPlace{1: at}); !all || len(ends[1]) > 0 {
-		t.Errorf("the stopped one offers its log: %v, %t", ends, all)
+	b := f.Broker(1)
+	asked := []recovery.Question{{Topic: b.Meta.Image().Topic("t").ID, Confirms: true}}
+	if l := (recovery.Responder{Dirs: b.Dirs, Partitions: b.Partitions}).Respond(asked).Logs[0]; l.Intact {
+		t.Errorf("the stopped one offers its log: %+v", l)
 	}
 	f.Start(nil, 2)
 	eventually.True(t, "another leader", led(2))

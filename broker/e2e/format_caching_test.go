@@ -25,13 +25,13 @@ func TestDirectoriesWithWriteCachingAreServed(t *testing.T) {
 			b := startGolden(t, "write-caching-"+end)
 			for topic, records := range map[string]int64{"clicks": want.clicks, "former": 10, "orders": 10} {
 				wantEndOfGolden(t, b, topic, records)
-				caches, lost := b.Partitions.Get(topic, 0).Log().Config().Caching, b.Meta.Image().Partition(topic, 0).UncleanEpoch > 0
+				caches, lost := b.Partitions.Get(topic, 0).Log().Config().Caching, b.Meta.Image().Partition(topic, 0).LossEpoch() > 0
 				if caches != (topic == "clicks") || lost != caches {
 					t.Errorf("%s caches: %t, and has had an unclean election: %t", topic, caches, lost)
 				}
 			}
 			// Only a log that opens in doubt begins with an unclean election.
-			if p := b.Meta.Image().Partition("clicks", 0); (p.UncleanEpoch == p.LeaderEpoch) != want.inDoubt {
+			if p := b.Meta.Image().Partition("clicks", 0); (p.LossEpoch() == p.LeaderEpoch) != want.inDoubt {
 				t.Errorf("clicks is %+v, and must have opened in doubt: %t", p, want.inDoubt)
 			}
 			if level := b.Meta.Image().FirstLevel; level != raft.CachingLevel {
@@ -47,7 +47,7 @@ func TestDirectoryWithDeferredFlushesIsServed(t *testing.T) {
 	t.Parallel()
 	b := startGolden(t, "deferred-flush")
 	wantEndOfGolden(t, b, "clicks", 20)
-	if p := b.Meta.Image().Partition("clicks", 0); p.UncleanEpoch != 0 || b.Partitions.Get("clicks", 0).Log().Config().Caching {
+	if p := b.Meta.Image().Partition("clicks", 0); p.LossEpoch() != 0 || b.Partitions.Get("clicks", 0).Log().Config().Caching {
 		t.Errorf("clicks caches, or has had an unclean election: %+v", p)
 	}
 }

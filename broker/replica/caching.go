@@ -17,7 +17,7 @@ func (p *Partition) AckEnd() int64 {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.outside {
+	if p.standing != inISR {
 		return flushed
 	}
 	return end
@@ -26,10 +26,15 @@ func (p *Partition) AckEnd() int64 {
 // ownEnd returns the end of the records that the leader counts as its own for the high watermark. The last in-sync copy of a
 // replicated partition is flushed first. mu must be held.
 func (p *Partition) ownEnd() int64 {
-	if len(p.lead.ISR()) == 1 && p.lead.HasFollowers() && !disabledrules.LastCopyCached {
+	if p.isLastCopy() {
 		return p.log.DurableEnd()
 	}
 	return p.log.AckEnd()
+}
+
+// isLastCopy reports whether this leader has followers, and none of them is in the ISR. mu must be held.
+func (p *Partition) isLastCopy() bool {
+	return len(p.lead.ISR()) == 1 && p.lead.HasFollowers() && !disabledrules.LastCopyCached
 }
 
 // Flushed returns end, or the end of the flushed records if that is lower. The partition's watchers are then called after the next

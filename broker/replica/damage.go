@@ -65,8 +65,9 @@ func (p *Partition) Withdraw(on bool) {
 	defer p.WakeWatchers() // see ReadState.Steady
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.withdrawn = on; on {
-		p.leaderStream, p.agreed = LeaderStream{}, false
+	if p.withdrawn = on; on && p.state.follows() {
+		p.leaderStream = LeaderStream{}
+		p.become(following)
 	}
 }
 
@@ -103,7 +104,7 @@ func (s *Set) Rebuild(p *Partition) error {
 	defer s.applying.Unlock()
 	defer s.noteOffline()
 	p.mu.Lock()
-	needed := p.failed != nil || !p.withdrawn || p.electable && !disabledrules.RebuildInSync
+	needed := p.failed != nil || !p.withdrawn || p.standing != outside && !disabledrules.RebuildInSync
 	p.mu.Unlock()
 	if needed || s.partitionOf(p.log) != p {
 		return ErrNeeded

@@ -2,7 +2,7 @@
 // watermark, in-sync replicas, and waiting requests. Records are appended and truncated through it. Consumers
 // read and search through it, in the log or in the object store (read.go).
 //
-//	raft.Image ──> Set.Apply ──> Partition ── leader | follower | offline
+//	raft.Image ──> Set.Apply ──> Partition, whose states are in state.go
 //
 //	leader:    produce ──> Append ──> engine.Log ──> device            follower:  Follow ──> Offer
 //	              │                       │                                       CutTo    (truncate by epoch)
@@ -36,7 +36,7 @@
 // follower registers again. A follower that offers less than it once acknowledged leaves the ISR before it gets any
 // batch.
 //
-// A replica whose log comes from the disk does not lead before it has caught up or was compared with others (uncompared.go).
+// A replica whose log comes from the disk does not lead before it has caught up or a recovery has verified it (trust.go).
 //
 // Before a planned change of the leader, acks=1 also waits for the successor (hand_over.go).
 //
@@ -56,7 +56,7 @@
 //
 // All methods are safe for concurrent use. Progress runs on the driver thread of the log's shard, Acknowledged on
 // that of the stream. Both call waiters, which must not block and must not call the partition's waiting methods.
-// Apply, Resume, Compared, Follow, CutTo, Reseed, Housekeep, Tend and StepMoves block on the device.
+// Apply, Resume, Verify, Follow, CutTo, Reseed, Housekeep, Tend and StepMoves block on the device.
 //
 // The package has no clock and no goroutine: the time comes from Options.Now, and the broker calls ISRChanges,
 // Expire and Tend.

@@ -17,7 +17,7 @@ func (d drained) Acked(int, error, bool) { close(d) }
 func (p *Partition) drain(patience time.Duration) {
 	done := make(drained)
 	p.mu.Lock()
-	if p.role != leader {
+	if p.state != leading {
 		p.mu.Unlock()
 		return
 	}
@@ -53,7 +53,7 @@ func (p *Partition) undrain() {
 func (p *Partition) Switching() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.switching() || p.role == leader && p.lead.HoldsAcksZero()
+	return p.switching() || p.state == leading && p.lead.HoldsAcksZero()
 }
 
 // switching reports whether a move to another data directory is being completed. mu must be held.

@@ -52,7 +52,7 @@ func (p *Partition) Follow(leaderID, epoch int32, generation uint64) (LeaderStre
 		return LeaderStream{}, Offer{}, p.failed
 	case p.withdrawn:
 		return LeaderStream{}, Offer{}, errWithdrawn
-	case (epoch < p.epoch || epoch < p.log.LeaderEpoch()) && !disabledrules.AnyEpoch || p.role == leader:
+	case (epoch < p.epoch || epoch < p.log.LeaderEpoch()) && !disabledrules.AnyEpoch || p.state == leading:
 		// This replica leads in an epoch of its own, and one epoch cannot have two leaders.
 		return LeaderStream{}, Offer{}, fmt.Errorf("%w: %d, known is %d", ErrStaleEpoch, epoch, max(p.epoch, p.log.LeaderEpoch()))
 	case p.log.Quarantined() != "":
@@ -60,11 +60,11 @@ func (p *Partition) Follow(leaderID, epoch int32, generation uint64) (LeaderStre
 	case p.spare && p.set.stalls.justSteppedDown(p.set.now()):
 		return LeaderStream{}, Offer{}, errSteppedDown
 	}
-	p.role, p.epoch, p.agreed = follower, epoch, false
-	p.leaderStream = LeaderStream{Leader: leaderID, LeaderEpoch: epoch, Generation: generation}
+	p.epoch, p.lead, p.leaderStream = epoch, nil, LeaderStream{Leader: leaderID, LeaderEpoch: epoch, Generation: generation}
+	p.become(following)
 	p.leaderHW, p.leaderLogStart = 0, 0 // an unclean election may have replaced records that the previous leader committed or deleted
 	p.resumeCatchUp()
-	p.stale = p.stale && !p.electable
+	p.stale = p.stale && p.standing == outside
 	in := p.leaderStream
 	if err := p.checkCopiedGaps(); err != nil {
 		return LeaderStream{}, Offer{}, err
@@ -86,7 +86,7 @@ func (p *Partition) check(in LeaderStream) error {
 	switch {
 	case p.failed != nil:
 		return p.failed
-	case p.role != follower || p.leaderStream != in:
+	case !p.state.follows() || p.leaderStream != in:
 		return ErrStaleStream
 	case in.LeaderEpoch < p.epoch && !disabledrules.AnyEpoch:
 		return ErrStaleEpoch
@@ -106,7 +106,8 @@ func (p *Partition) Agree(in LeaderStream, v Verdict) error {
 	if end := p.log.AppendedEnd(); v.Kind != Agreed || v.Offset != end {
 		return fmt.Errorf("%w: the leader agrees up to %d, the log ends at %d", ErrGap, v.Offset, end)
 	}
-	p.agreed, p.comparison.followed = true, true
+	p.trust = p.trust.Agreed()
+	p.become(replicating)
 	if p.log.LastEpoch() == NoEpoch {
 		p.catchUp.firstCopy, p.catchUp.skipped = true, false
 	}
@@ -118,7 +119,7 @@ func (p *Partition) checkAgreed(in LeaderStream) error {
 	if err := p.check(in); err != nil {
 		return err
 	}
-	if !p.agreed {
+	if p.state != replicating {
 		return fmt.Errorf("%w: the handshake is not complete", ErrStaleStream)
 	}
 	return nil
@@ -311,7 +312,7 @@ func (p *Partition) updateWatermarksAndUnlock(hw, logStart int64) {
 func (p *Partition) MissingRecords() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role != follower {
+	if !p.state.follows() {
 		return 0
 	}
 	return max(0, p.leaderHW-p.log.AppendedEnd())
@@ -320,25 +321,12 @@ func (p *Partition) MissingRecords() int64 {
 // follow makes this replica a follower of another broker. There may be no leader yet.
 func (p *Partition) follow(leaderID, epoch int32) {
 	p.mu.Lock()
-	if p.role == follower && leaderID != NoLeader && epoch == p.epoch && p.failed == nil {
-		p.mu.Unlock() // the stream arrived before the image
-		return
-	}
-	newer := epoch > p.epoch
-	leads := p.role == leader
+	was, known := p.state, p.epoch
 	p.mu.Unlock()
-	if !newer && !leads && leaderID == NoLeader {
-		return
-	}
-	p.transitionMu.Lock()
-	defer p.transitionMu.Unlock()
-	p.resign(ErrNotLeader, false)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if epoch > p.epoch {
-		p.epoch = epoch
-	}
-	if leaderID != NoLeader {
-		p.role = follower // the leader will open a stream
+	switch {
+	case leaderID != NoLeader && (!was.follows() || epoch != known): // otherwise the stream has arrived before the image
+		p.takeEpoch(epoch, following)
+	case leaderID == NoLeader && (epoch > known || was == leading || was == recovering):
+		p.takeEpoch(epoch, idle)
 	}
 }

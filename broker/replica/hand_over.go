@@ -54,7 +54,7 @@ func (h HandOver) Prepare(m Move, now time.Time) Readiness {
 	switch {
 	case p.failed != nil:
 		return Ready // the replica is stopped, so it replicates nothing and waiting gains nothing
-	case p.role != leader || p.epoch != m.LeaderEpoch || p.lead.Follower(m.To) == nil:
+	case p.state != leading || p.epoch != m.LeaderEpoch || p.lead.Follower(m.To) == nil:
 		return Behind
 	}
 	return Readiness(p.lead.Prepare(p.lead.Follower(m.To), m.Optional, p.hw.Load(), now))
@@ -72,7 +72,7 @@ func (h HandOver) Replaced(e raft.Election) {
 		return
 	}
 	p.mu.Lock()
-	if p.role != leader || p.lead.PartitionEpoch() > e.PartitionEpoch {
+	if p.state != leading || p.lead.PartitionEpoch() > e.PartitionEpoch {
 		p.mu.Unlock()
 		return
 	}
@@ -99,7 +99,7 @@ type StopPlan struct {
 func (h HandOver) PrepareStop(late bool, now time.Time) (plan StopPlan) {
 	for _, p := range h.Set.led() {
 		p.mu.Lock()
-		if p.role != leader {
+		if p.state != leading {
 			p.mu.Unlock()
 			continue
 		}
@@ -121,7 +121,7 @@ func (h HandOver) PrepareStop(late bool, now time.Time) (plan StopPlan) {
 // A broker that is cut off also ends the waits for its own flush: if its disk hangs, its successor may lack those records.
 func (h HandOver) refuseWaiting(p *Partition, cutOff bool) {
 	p.mu.Lock()
-	if p.role != leader || !p.lead.AwaitsHeirs() && !(cutOff && p.lead.HasFollowers()) {
+	if p.state != leading || !p.lead.AwaitsHeirs() && !(cutOff && p.lead.HasFollowers()) {
 		p.mu.Unlock()
 		return
 	}

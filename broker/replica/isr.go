@@ -23,14 +23,14 @@ func (p *Partition) offsets() progress.Offsets {
 func (p *Partition) InSync(follower int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader && p.lead.Follower(follower) != nil && p.lead.Awaits(p.lead.Follower(follower))
+	return p.state == leading && p.lead.Follower(follower) != nil && p.lead.Awaits(p.lead.Follower(follower))
 }
 
 // lookAtISR checks the followers, and returns the change of the ISR that the leader must propose, if any. It sets rests if the
 // partition is at rest; see restWatch.
 func (p *Partition) lookAtISR(round *progress.Round, rests *int64) (c raft.ISRChangeV2, ok bool) {
 	p.mu.Lock()
-	if p.role != leader || p.lead.PartitionEpoch() < 0 {
+	if p.state != leading || p.lead.PartitionEpoch() < 0 {
 		p.mu.Unlock()
 		return c, false
 	}
@@ -49,7 +49,7 @@ func (p *Partition) lookAtISR(round *progress.Round, rests *int64) (c raft.ISRCh
 	c = p.lead.Proposal(round.NamesLost)
 	c.TopicID, c.Partition, c.LeaderEpoch = p.TopicID, p.Index, p.epoch
 	if p.set.level.Load() >= uint32(raft.WitnessLevel) {
-		c.Flushed = p.log.DurableEnd()
+		c.Flushed = p.log.AckEnd()
 	}
 	return c, true
 }
@@ -60,7 +60,7 @@ func (p *Partition) supportsLostReplicas() bool { return p.set.level.Load() >= u
 // isrChanged processes the outcome of a proposed change.
 func (p *Partition) isrChanged(c *raft.ISRChangeV2, code raft.Code, known bool, now time.Time) {
 	p.mu.Lock()
-	if p.role != leader || p.epoch != c.LeaderEpoch {
+	if p.state != leading || p.epoch != c.LeaderEpoch {
 		p.mu.Unlock()
 		return
 	}
@@ -133,7 +133,7 @@ func (s *Set) ISRChanges(now time.Time) []raft.ISRChangeV2 {
 func (p *Partition) discountPause(gap time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role == leader {
+	if p.state == leading {
 		p.lead.DiscountPause(gap)
 	}
 }
@@ -167,7 +167,7 @@ func (s *Set) ISRChanged(changes []raft.ISRChangeV2, res raft.Result, err error)
 func (s *Set) countISRChange(p *Partition, c *raft.ISRChangeV2) {
 	p.mu.Lock()
 	before := 0
-	if p.role == leader {
+	if p.state == leading {
 		before = len(p.lead.ISR())
 	}
 	p.mu.Unlock()

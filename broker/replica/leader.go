@@ -41,21 +41,24 @@ func (p *Partition) begin(epoch int32) error {
 	if p.failed != nil {
 		return nil
 	}
-	if p.role, p.epoch = beginning, epoch; disabledrules.EarlyLead {
-		p.role = leader
+	p.epoch, p.lead = epoch, progress.NewLeader(p.set.nodeID, p.log.AppendedEnd())
+	if p.become(beginning); disabledrules.EarlyLead {
+		p.become(leading)
 	}
-	p.lead = progress.NewLeader(p.set.nodeID, p.log.AppendedEnd())
 	return nil
 }
 
 // refresh applies an image to a partition that this broker leads, unless it has that image already.
 func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, now time.Time) {
 	p.mu.Lock()
-	if p.role != leader && p.role != beginning || rp.LeaderEpoch != p.epoch || p.lead.Image() == img.Index {
+	if p.state != leading && p.state != beginning || rp.LeaderEpoch != p.epoch || p.lead.Image() == img.Index {
 		p.mu.Unlock()
 		return
 	}
-	if p.role = leader; p.lead.PartitionEpoch() < 0 {
+	if p.state == beginning {
+		p.become(leading)
+	}
+	if p.lead.PartitionEpoch() < 0 {
 		p.set.leading.stale.Store(true)
 	}
 	if p.gate == gateCompleting {
@@ -93,7 +96,7 @@ func (p *Partition) refresh(img *raft.Image, t *raft.Topic, rp *raft.Partition, 
 func (p *Partition) Followers() (others, isr []int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role != leader {
+	if p.state != leading {
 		return nil, nil
 	}
 	return p.lead.Followers(), p.lead.ISR()
@@ -104,7 +107,7 @@ func (p *Partition) Followers() (others, isr []int32) {
 func (p *Partition) FollowerLag(id int32) (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role != leader {
+	if p.state != leading {
 		return 0, false
 	}
 	r := p.lead.Follower(id)
@@ -118,7 +121,7 @@ func (p *Partition) FollowerLag(id int32) (int64, bool) {
 func (p *Partition) OpenStream(follower int32) (s StreamID, logStart, hw int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role != leader {
+	if p.state != leading {
 		return s, 0, 0, ErrNotLeader
 	}
 	r := p.lead.Follower(follower)
@@ -131,7 +134,7 @@ func (p *Partition) OpenStream(follower int32) (s StreamID, logStart, hw int64, 
 
 // current returns the follower of a stream, or ErrStaleStreamID if the stream is not its newest one. mu must be held.
 func (p *Partition) current(s StreamID) (*progress.Follower, error) {
-	if p.role != leader || p.epoch != s.LeaderEpoch && !disabledrules.AnyAcknowledgement {
+	if p.state != leading || p.epoch != s.LeaderEpoch && !disabledrules.AnyAcknowledgement {
 		return nil, ErrStaleStreamID
 	}
 	r := p.lead.Follower(s.Follower)
@@ -307,5 +310,5 @@ func (p *Partition) Damaged(err error) (stopped bool) {
 func (p *Partition) leadsAlone() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader && !p.lead.HasSuccessor()
+	return p.state == leading && !p.lead.HasSuccessor()
 }

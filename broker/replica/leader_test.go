@@ -565,7 +565,7 @@ func TestCutOfCommittedRecordsStopsTheReplica(t *testing.T) {
 		}
 		stopped := 0
 		w.nodes[2].set.stopped = func(*Partition, error) { stopped++ }
-		w.at(2).unclean.epoch = c.unclean
+		w.at(2).loss.epoch = c.unclean
 		in, _, err := w.at(2).Follow(1, c.epoch, 99)
 		if err != nil {
 			t.Fatal(err)

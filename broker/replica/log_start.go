@@ -48,7 +48,7 @@ func (p *Partition) AwaitDeleted(ctx context.Context, offset int64) (low int64, 
 func (p *Partition) lowWatermark() (low int64, moved <-chan struct{}, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role != leader {
+	if p.state != leading {
 		return 0, nil, ErrNotLeader
 	}
 	low = min(p.log.DurableStart(), p.lead.LeastLogStart())
@@ -90,7 +90,7 @@ func (p *Partition) applyLeaderLogStart() error {
 	defer p.transitionMu.Unlock()
 	p.mu.Lock()
 	p.startDue = false
-	start, follows := min(p.leaderLogStart, p.hw.Load()), p.role == follower // the leader may have deleted more since
+	start, follows := min(p.leaderLogStart, p.hw.Load()), p.state.follows() // the leader may have deleted more since
 	p.mu.Unlock()
 	if !follows {
 		return nil

@@ -16,6 +16,8 @@ import (
 // (refill.go). Only the leader that the election has replaced had every record that justifies its gaps. It keeps its log unless
 // the new leader lacks some of it.
 //
+// A recovery that gives up only cached records needs none of this: compaction goes by flushed records, and the winner has those.
+//
 // Invariant: a follower's log whose newest leader epoch is that of the last unclean election, or a later one, has no copied gaps
 // from before the election. The decision therefore needs no state that a crash could lose.
 
@@ -25,16 +27,17 @@ const (
 	gapSearchStep  = 1 << 20
 )
 
-// lastLoss describes a partition's last unclean election.
+// lastLoss describes the last elections of a partition that may have lost acknowledged records. Its epochs are 0 if there was none.
 type lastLoss struct {
-	epoch        int32 // the leader epoch that it began; 0 if there was none
-	replacedHere bool  // its winner still leads in that epoch, and this broker led before
+	epoch        int32 // raft.Partition.LossEpoch
+	unclean      int32 // raft.Partition.UncleanEpoch
+	replacedHere bool  // the winner of the unclean election still leads in that epoch, and this broker led before
 }
 
-// replaced reports whether the election has replaced this replica as the leader of a log's newest epoch. A replica that was elected
+// replaced reports whether the unclean election has replaced this replica as the leader of a log's newest epoch. A replica that was elected
 // and never began its epoch does not count. The epoch between the two is the one without a leader.
 func (l lastLoss) replaced(logEpoch int32) bool {
-	return l.replacedHere && logEpoch < l.epoch && logEpoch >= l.epoch-2
+	return l.replacedHere && logEpoch < l.unclean && logEpoch >= l.unclean-2
 }
 
 // mayHaveGaps reports whether a log may lack records that compaction has removed, here or on a replica that it has copied.
@@ -69,7 +72,7 @@ func mayHaveGaps(l *engine.Log) bool {
 // check: it has caught up with a leader since. mu must be held.
 func (p *Partition) predatesLoss() bool {
 	known := max(p.log.LeaderEpoch(), 0)
-	return !p.electable && (p.unclean.epoch > known || raft.RecoveredBetween(known, p.epoch))
+	return p.standing == outside && (p.loss.unclean > known || raft.RecoveredBetween(known, p.epoch))
 }
 
 // checkCopiedGaps makes a log stale that has gaps from before an unclean election, even if the leader would cut nothing off it,
@@ -80,7 +83,7 @@ func (p *Partition) checkCopiedGaps() error {
 		return nil
 	}
 	epoch, gaps := p.epoch, false
-	justified := epoch == p.unclean.epoch && p.unclean.replaced(p.log.LeaderEpoch())
+	justified := epoch == p.loss.unclean && p.loss.replaced(p.log.LeaderEpoch())
 	p.mu.Unlock()
 	defer func() {
 		p.mu.Lock()

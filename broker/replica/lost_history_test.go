@@ -92,7 +92,7 @@ func TestEligibleFollowerWithGapsLeavesBeforeItIsEmptied(t *testing.T) {
 	t.Parallel()
 	w := afterLoss(t, 15)
 	w.at(3).mu.Lock()
-	w.at(3).electable = true
+	w.at(3).standing = inELR
 	w.at(3).mu.Unlock()
 	s := w.open(2, 3)
 	v, err := w.at(2).Offered(s.streamID, s.offer)

@@ -167,7 +167,7 @@ func (p *Partition) FollowSourceStart(epoch int32, offset int64) error {
 func (p *Partition) CompleteSwitch() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.gate != gateCompleting || p.role != leader {
+	if p.gate != gateCompleting || p.state != leading {
 		return nil
 	}
 	return p.passGate()

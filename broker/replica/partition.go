@@ -35,16 +35,6 @@ var errMoved = fmt.Errorf("%w: its replica was moved to another one", ErrNotLead
 // NoEpoch is the leader epoch of a client that does not know it.
 const NoEpoch int32 = -1
 
-// role is the role of this broker in a partition.
-type role uint8
-
-const (
-	offline   role = iota // there is no leader, or the replica is stopped
-	beginning             // will lead once the ISR is known; before that the high watermark could move too far
-	leader
-	follower
-)
-
 // Partition is one replica of one partition on this broker.
 type Partition struct {
 	Topic   string
@@ -63,25 +53,24 @@ type Partition struct {
 	// transitionMu is held while the role changes or the log is truncated. Both may wait for the device.
 	transitionMu sync.Mutex
 
-	mu           sync.Mutex
-	role         role
-	epoch        int32            // leader epoch in which this replica leads, or the highest that it knows
-	held         bool             // elected in epoch, and not reconciled with the store yet; see tier.go
-	failed       error            // why the replica is stopped; nil while it is healthy
-	lead         *progress.Leader // nil unless this replica leads
-	leaderStream LeaderStream     // the stream that may append, while this replica follows
-	agreed       bool             // the handshake of leaderStream is complete
-	unclean      lastLoss         // from the metadata
-	isrStanding
-	stale          bool       // the log may have missed deletions, and must begin anew; see deletions.go
-	comparison     comparison // see uncompared.go
-	withdrawn      bool       // see Withdraw
-	catchUp        catchUp    // while this replica follows
-	ledUntil       time.Time  // when a leadership ended here; zero if none has since the broker started
-	switchEnd      int32      // leader epoch with which a switch of its log ends; 0 if there was none; see drain.go
-	leaderHW       int64      // the leader's last reported high watermark, while this replica follows
-	leaderLogStart int64      // the leader's log start, to which this log must delete records
-	startDue       bool       // leaderLogStart can be applied: this partition is in Set.startsDue
+	mu             sync.Mutex
+	state          state
+	trust          Trust
+	standing       standing
+	epoch          int32            // leader epoch in which this replica leads, or the highest that it knows
+	failed         error            // why the replica is stopped; nil in all other states
+	lead           *progress.Leader // nil unless this replica is beginning or leading
+	leaderStream   LeaderStream     // the stream that may append, while this replica follows
+	loss           lastLoss         // from the metadata
+	spare          bool             // this replica is outside the ISR, and the other live ones can reach min.insync.replicas
+	stale          bool             // the log may have missed deletions, and must begin anew; see deletions.go
+	withdrawn      bool             // the healer's order to refuse streams, which outlasts changes of the state; see Withdraw
+	catchUp        catchUp          // while this replica follows
+	ledUntil       time.Time        // when a leadership ended here; zero if none has since the broker started
+	switchEnd      int32            // leader epoch with which a switch of its log ends; 0 if there was none; see drain.go
+	leaderHW       int64            // the leader's last reported high watermark, while this replica follows
+	leaderLogStart int64            // the leader's log start, to which this log must delete records
+	startDue       bool             // leaderLogStart can be applied: this partition is in Set.startsDue
 	// startsMoved is closed when a log start moves or the set of electable replicas changes; nil without
 	// waiting requests.
 	startsMoved chan struct{}
@@ -104,13 +93,6 @@ type dueCalls struct {
 	awaitsFlush bool // all, after the next flush; see Flushed
 }
 
-// isrStanding is how the newest image relates this replica to the ISR. Partition.mu guards it.
-type isrStanding struct {
-	outside   bool // the metadata does not have this replica in the ISR
-	electable bool // this replica is in the ISR or in the ELR
-	spare     bool // this replica is outside the ISR, and the other live ones can reach min.insync.replicas
-}
-
 // Log returns the partition's log.
 func (p *Partition) Log() *engine.Log { return p.log }
 
@@ -118,10 +100,10 @@ func (p *Partition) Log() *engine.Log { return p.log }
 func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 
 // LeaderEpoch returns the newest leader epoch that the partition knows, and whether this broker leads in it.
-func (p *Partition) LeaderEpoch() (epoch int32, leading bool) {
+func (p *Partition) LeaderEpoch() (epoch int32, leads bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.epoch, p.role == leader
+	return p.epoch, p.state == leading
 }
 
 // LedUntil returns when this replica last stopped leading. It is zero while it leads, or if it has not led since the
@@ -129,7 +111,7 @@ func (p *Partition) LeaderEpoch() (epoch int32, leading bool) {
 func (p *Partition) LedUntil() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role == leader {
+	if p.state == leading {
 		return time.Time{}
 	}
 	return p.ledUntil
@@ -146,7 +128,7 @@ func (p *Partition) CheckEpoch(current int32) error {
 func (p *Partition) CheckReader(current int32) (leads bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader, p.checkEpoch(current, true)
+	return p.state == leading, p.checkEpoch(current, true)
 }
 
 func (p *Partition) checkEpoch(current int32, followers bool) error {
@@ -157,10 +139,10 @@ func (p *Partition) checkEpoch(current int32, followers bool) error {
 		return ErrFencedEpoch
 	case current != NoEpoch && current > p.epoch:
 		return ErrUnknownEpoch
-	case p.role == leader:
+	case p.state == leading:
 		return nil
-	case followers && p.role == follower:
-		if !p.agreed && p.mayGiveUp() {
+	case followers && p.state.follows():
+		if p.state == following && p.mayGiveUp() {
 			return ErrNotAvailable // an unclean election may have removed records below this high watermark
 		}
 		return nil
@@ -196,19 +178,19 @@ func (p *Partition) CheckLeads() error {
 	return nil
 }
 
-// mayGiveUp reports whether the metadata explains the loss of records that this log has as committed: since its last
-// record there was an unclean election, or the cluster was recovered from one survivor. mu must be held.
-func (p *Partition) mayGiveUp() bool {
-	last := p.log.LastEpoch()
-	return p.unclean.epoch > last || raft.RecoveredBetween(last, p.epoch)
-}
+// mayGiveUp reports whether the metadata explains the loss of records that this log has as committed. mu must be held.
+func (p *Partition) mayGiveUp() bool { return p.lostSince(p.log.LastEpoch()) }
 
-// LostSince reports whether committed records after a leader epoch may be lost, because there was an unclean election
-// or the cluster was recovered from one survivor.
+// LostSince reports whether committed records after a leader epoch may be lost: in an unclean election, in a crash of all replicas
+// that had them in memory, or because the cluster was recovered from one survivor.
 func (p *Partition) LostSince(epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.unclean.epoch > epoch || raft.RecoveredBetween(epoch, p.epoch)
+	return p.lostSince(epoch)
+}
+
+func (p *Partition) lostSince(epoch int32) bool {
+	return p.loss.epoch > epoch || raft.RecoveredBetween(epoch, p.epoch)
 }
 
 // Acks says when a producer gets its answer.
@@ -229,7 +211,7 @@ type Acks struct {
 // goroutine, unless w is nil. A batch that is acknowledged from memory may wake the partition's other waiters during the call.
 func (p *Partition) Append(r engine.AppendRequest, a Acks, w AckWaiter, tag int) (res engine.AppendResult, acked bool, err error) {
 	p.mu.Lock()
-	if w == nil && !a.All && p.role == leader && p.lead.HoldsAcksZero() {
+	if w == nil && !a.All && p.state == leading && p.lead.HoldsAcksZero() {
 		err = errStopping
 	} else {
 		res, err = p.append(r, a.All)
@@ -270,6 +252,7 @@ func (p *Partition) append(r engine.AppendRequest, all bool) (res engine.AppendR
 		}
 	}
 	r.LeaderEpoch = p.epoch
+	r.Flush = r.Flush || all && p.isLastCopy() // the log then acknowledges nothing from memory, and a crash leaves no doubt about it
 	if res, err = p.log.Append(r); err != nil {
 		return res, err
 	}
@@ -285,7 +268,7 @@ func (p *Partition) mayAppend(all bool) error {
 	switch {
 	case p.failed != nil:
 		return p.failed
-	case p.role != leader, p.lead.Replaced:
+	case p.state != leading, p.lead.Replaced:
 		return ErrNotLeader
 	case p.switching():
 		return errSwitched
@@ -331,7 +314,7 @@ func (p *Partition) WaitFor(need int64, w AckWaiter, tag int) (acked bool, err e
 	switch reached := p.hw.Load() >= need; {
 	case p.failed != nil:
 		return false, p.failed
-	case p.role != leader, reached && p.mayBeReplaced():
+	case p.state != leading, reached && p.mayBeReplaced():
 		return false, ErrNotLeader
 	case reached:
 		return true, nil
@@ -346,14 +329,14 @@ func (p *Partition) WaitFor(need int64, w AckWaiter, tag int) (acked bool, err e
 func (p *Partition) Progress(*engine.Log) {
 	p.mu.Lock()
 	p.noteFlush()
-	switch p.role {
-	case leader:
+	switch p.state {
+	case leading:
 		awaited := p.due.awaitsFlush
 		p.due.awaitsFlush = false
 		if p.settleAndUnlock(true); awaited {
 			p.WakeWatchers()
 		}
-	case follower:
+	case following, replicating:
 		p.unlockAndWakeStable()
 		p.set.replicator.Stored(p)
 	default:
@@ -420,15 +403,18 @@ func (p *Partition) unlockAndAnswer(moved bool, done *waiters, err error, driver
 // for good.
 func (p *Partition) resign(why error, stays bool) {
 	p.mu.Lock()
-	led := p.role == leader
+	led := p.state == leading
 	if led {
 		p.ledUntil = p.set.now()
 		p.set.leading.stale.Store(true)
 	}
-	p.role, p.lead, p.leaderStream, p.agreed, p.held = offline, nil, LeaderStream{}, false, false
+	p.lead, p.leaderStream = nil, LeaderStream{}
 	p.log.HoldDeletions(engine.NoHold)
 	if stays {
 		p.failed = why
+		p.become(stopped)
+	} else if p.state != stopped {
+		p.become(idle)
 	}
 	p.tellStartsMoved()
 	done := takeWaiters()
@@ -445,7 +431,7 @@ func (p *Partition) resign(why error, stays bool) {
 func (p *Partition) expire(now int64, leased, cutOff, outage bool) {
 	p.mu.Lock()
 	lost := false
-	if p.role == leader {
+	if p.state == leading {
 		p.lead.WatchCommits(p.hw.Load(), p.log.AppendedEnd(), now, leased, cutOff)
 		lost = p.lead.RefusesAcksAll()
 	}

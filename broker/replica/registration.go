@@ -22,10 +22,10 @@ type ReadState struct {
 func (p *Partition) BeginRead(currentEpoch int32) (ReadState, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	leads := p.role == leader
+	leads := p.state == leading
 	return ReadState{
 		HighWatermark: p.hw.Load(), LastStableOffset: p.LastStableOffset(), changes: p.registered.changes,
-		Leads: leads, OutOfSync: p.outside, Steady: leads || p.agreed && !p.outside,
+		Leads: leads, OutOfSync: p.standing != inISR, Steady: leads || p.state == replicating && p.standing == inISR,
 	}, p.checkEpoch(currentEpoch, true)
 }
 
@@ -34,7 +34,7 @@ func (p *Partition) BeginRead(currentEpoch int32) (ReadState, error) {
 func (p *Partition) InSyncHave(offset int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader && max(p.lead.LeastStoredInSync(), p.log.LocalStart()) >= offset
+	return p.state == leading && max(p.lead.LeastStoredInSync(), p.log.LocalStart()) >= offset
 }
 
 // Marker is told that a partition has changed.

@@ -54,7 +54,7 @@ func (w *restWatch) endRest(i int) {
 	p := w.led[i]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role == leader {
+	if p.state == leading {
 		p.lead.EndRest(w.at, w.clock)
 	}
 }

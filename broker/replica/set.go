@@ -36,8 +36,8 @@ type Options struct {
 	// StepDown is called at the end of each ISRChanges: with the followers that have stalled if this broker should ask to be
 	// fenced (stall.go), else with nil. Without StepDown, leaders remove such followers from the ISR.
 	StepDown func(stalled []int32)
-	// Compares makes elected replicas wait for Set.Compared, if their logs come from the disk (uncompared.go). Logs in doubt always do.
-	Compares bool
+	// Recovers makes the logs that come from the disk unverified (trust.go). Logs in doubt always are.
+	Recovers bool
 	// Lag returns when followers leave the ISR; nil means Kafka's default.
 	Lag func() Lag
 	// Stopped is called when a partition was stopped because of err.
@@ -158,7 +158,7 @@ type Set struct {
 	stray          []dirs.Key  // see Stray
 	takeover       Takeover    // of the last Apply
 	outages        outages
-	uncompared     uncomparedSet
+	candidates     candidates
 	deletesLocally bool // see AllowLocalDeletion
 }
 
@@ -169,10 +169,13 @@ func NewSet(o Options) *Set {
 		dirs: o.Dirs, nodeID: o.NodeID, settings: withMirror(o.Settings), now: o.Now, onLead: o.OnLead, onResign: o.OnResign, between: o.Between,
 		replicator: o.Replicator, leaseValid: o.Lease, uncleanLease: o.UncleanLease, lag: o.Lag, stopped: o.Stopped, isrPoke: make(chan struct{}, 1), startsPoke: make(chan struct{}, 1),
 		expiry: expiry{expectsLease: o.ExpectsLease}, cutOff: o.CutOff, stepDown: o.StepDown, betweenReads: o.BetweenReads, store: o.Store, reconciled: o.Reconciled,
-		uncompared: uncomparedSet{enabled: o.Compares, elected: map[dirs.Key]*Partition{}, poke: make(chan struct{}, 1)},
+		candidates: candidates{distrust: o.Recovers, all: map[dirs.Key]*Partition{}, poke: make(chan struct{}, 1)},
 		outages:    outages{offline: map[dirs.Key]*Partition{}, marked: map[dirs.Key]bool{}, spent: map[dirs.Key]int32{}},
 	}
 }
+
+// BrokerEpoch returns that of this broker in the applied image.
+func (s *Set) BrokerEpoch() int64 { return s.brokerEpoch.Load() }
 
 // TopicByName returns a topic by name without allocating, or nil.
 func (s *Set) TopicByName(name []byte) *Topic { return s.topics.byBytes(name) }
@@ -276,6 +279,16 @@ func (p *Partition) Stopped() bool {
 	return p.failed != nil
 }
 
+// StopReason returns why the replica has stopped itself until the broker starts again, or nil.
+func (p *Partition) StopReason() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !errors.Is(p.failed, ErrStopped) {
+		return nil
+	}
+	return p.failed
+}
+
 // Stats are the numbers of partitions on this broker, and their lag.
 type Stats struct {
 	Replicas, Leaders          int
@@ -294,7 +307,7 @@ func (s *Set) Stats() Stats {
 		if errors.Is(p.failed, ErrStopped) {
 			st.Stopped++
 		}
-		if p.role != leader {
+		if p.state != leading {
 			return true
 		}
 		st.Leaders++

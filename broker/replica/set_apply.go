@@ -274,7 +274,9 @@ func (s *Set) openPartition(t *Topic, index int32, log *engine.Log, inherited bo
 	if t.Settings().Engine.Internal {
 		log.EndDoubt() // it never caches, so only a damaged file or an older release has named it
 	}
-	p.comparison = comparison{due: inherited && s.uncompared.enabled || log.InDoubt(), newcomer: !inherited}
+	if inherited && s.candidates.distrust || log.InDoubt() {
+		p.trust = FromDisk()
+	}
 	// The recorded high watermark is a lower bound; the leader or the followers will report a newer one.
 	hw := min(max(log.HighWatermarkHint(), log.LocalStart()), log.AppendedEnd())
 	p.hw.Store(hw)
@@ -291,27 +293,27 @@ func (s *Set) applyRole(img *raft.Image, p *Partition, rt *raft.Topic, rp *raft.
 	if err := s.applyPointer(img, p); err != nil {
 		return false, false, err
 	}
-	outside := !slices.Contains(rp.ISR, s.nodeID)
-	p.log.SetLostEpoch(rp.UncleanEpoch)
+	standing := standingOf(rp, s.nodeID)
+	p.log.SetLostEpoch(rp.LossEpoch(), rp.LostEpoch > 0)
 	p.mu.Lock()
-	p.unclean = lastLoss{epoch: rp.UncleanEpoch, replacedHere: rp.LastLeader == s.nodeID && rp.LeaderEpoch == rp.UncleanEpoch}
-	left := outside && !p.outside
-	p.outside, p.electable = outside, !outside || slices.Contains(rp.ELR, s.nodeID)
-	p.spare = outside && othersSuffice(img, rt, rp, s.nodeID)
-	leads, epoch, failed := p.role == leader, p.epoch, p.failed
-	uncompared := p.noteComparison(rp)
+	p.loss = lastLoss{rp.LossEpoch(), rp.UncleanEpoch, rp.LastLeader == s.nodeID && rp.LeaderEpoch == rp.UncleanEpoch}
+	left := standing != inISR && p.standing == inISR
+	p.standing, p.spare = standing, standing != inISR && othersSuffice(img, rt, rp, s.nodeID)
+	p.setTrust(p.trust.After(rp, s.nodeID, p.log.LastEpoch(), p.log.InDoubt() && img.Level >= raft.CachingLevel))
+	was, epoch, trust := p.state, p.epoch, p.trust
 	p.mu.Unlock()
 	if left {
 		p.WakeWatchers() // consumers must read from the leader now
 	}
+	leads := was == leading
 	switch _, spent := s.outages.spent[p.key()]; {
-	case failed != nil, spent:
-	case rp.Leader == s.nodeID && uncompared:
-		s.uncompared.add(p)
-		return false, false, s.dirs.DirOf(p.log).Do(func() error { p.awaitComparison(rp.LeaderEpoch); return nil })
+	case was == stopped, spent:
+	case rp.Elected() == s.nodeID && (rp.Recovery != nil || !trust.Verified()):
+		s.candidates.add(p)
+		return false, leads, s.dirs.DirOf(p.log).Do(func() error { p.takeEpoch(rp.LeaderEpoch, recovering); return nil })
 	case rp.Leader == s.nodeID && (!leads || rp.LeaderEpoch > epoch):
 		if p.pointer.Load() != nil {
-			if err := s.dirs.DirOf(p.log).Do(func() error { p.hold(rp.LeaderEpoch); return nil }); err != nil || !s.reconciled(p, img) {
+			if err := s.dirs.DirOf(p.log).Do(func() error { p.takeEpoch(rp.LeaderEpoch, held); return nil }); err != nil || !s.reconciled(p, img) {
 				return false, leads, err
 			}
 		}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -129,12 +128,12 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 	defer old.mu.Unlock()
 	p.mu.Lock() // it is the log's observer already
 	defer p.mu.Unlock()
-	p.epoch, p.unclean, p.outside, p.electable = old.epoch, old.unclean, old.outside, old.electable
-	p.stale, p.catchUp, p.ledUntil, p.comparison = old.stale, old.catchUp, old.ledUntil, old.comparison
+	p.epoch, p.loss, p.standing = old.epoch, old.loss, old.standing
+	p.stale, p.catchUp, p.ledUntil, p.trust = old.stale, old.catchUp, old.ledUntil, old.trust
 	if log == old.log {
 		p.damage.Store(old.damage.Load())
-	} else if log.InDoubt() && !p.comparison.due {
-		p.comparison = comparison{due: true, newcomer: p.comparison.newcomer}
+	} else if log.InDoubt() && p.trust.Verified() {
+		p.trust = FromDisk()
 	}
 	if rp.Leader == s.nodeID && rp.LeaderEpoch <= old.epoch {
 		s.outages.spent[k], p.switchEnd = old.epoch, old.switchEnd
@@ -143,11 +142,7 @@ func (s *Set) successor(t *Topic, index int32, rp *raft.Partition) *Partition {
 }
 
 // stoppedByDamage reports whether the partition is stopped until a restart, whatever its directory does.
-func (p *Partition) stoppedByDamage() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return errors.Is(p.failed, ErrStopped)
-}
+func (p *Partition) stoppedByDamage() bool { return p.StopReason() != nil }
 
 // quiesce waits for a truncation or a change of role that began before a partition was suspended.
 func (s *Set) quiesce(p *Partition) error {

@@ -23,5 +23,5 @@ func (s *Set) LastTakeover() Takeover {
 func (p *Partition) AwaitsFollowers() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.role == leader && p.lead.LeastStoredInSync() < 0
+	return p.state == leading && p.lead.LeastStoredInSync() < 0
 }

@@ -131,23 +131,11 @@ func (p *Partition) leaveEndedRun(run uint64) error {
 	return err
 }
 
-// hold ends the role of a replica that was elected in an epoch. Its log then stays as it is.
-func (p *Partition) hold(epoch int32) {
-	p.transitionMu.Lock()
-	defer p.transitionMu.Unlock()
-	p.resign(ErrNotLeader, false)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.failed == nil {
-		p.epoch, p.held = max(p.epoch, epoch), true
-	}
-}
-
 // Held reports whether this replica was elected and waits for Options.Reconciled, and in which leader epoch.
-func (p *Partition) Held() (epoch int32, held bool) {
+func (p *Partition) Held() (epoch int32, is bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.epoch, p.held && p.role == offline
+	return p.epoch, p.state == held
 }
 
 // Resume asks Options.Reconciled again for a partition that is held, and lets it lead if that agrees. It blocks like Apply.
@@ -156,7 +144,7 @@ func (s *Set) Resume(p *Partition) error {
 	defer s.applying.Unlock()
 	defer s.noteOffline()
 	t := s.TopicByID(p.TopicID)
-	if _, held := p.Held(); !held || t == nil || t.Partition(p.Index) != p || s.last == nil {
+	if _, is := p.Held(); !is || t == nil || t.Partition(p.Index) != p || s.last == nil {
 		return nil
 	}
 	rt := s.last.TopicByID(p.TopicID)
@@ -172,15 +160,15 @@ func (s *Set) resumeHeld(old, img *raft.Image) error {
 		if t == nil || rt == nil {
 			continue
 		}
-		var held []int32
+		var indexes []int32
 		for _, p := range t.Partitions() {
 			if p != nil {
 				if _, is := p.Held(); is {
-					held = append(held, p.Index)
+					indexes = append(indexes, p.Index)
 				}
 			}
 		}
-		if err := s.update(img, rt, somePartitions(rt, held)); err != nil {
+		if err := s.update(img, rt, somePartitions(rt, indexes)); err != nil {
 			return err
 		}
 	}
@@ -204,7 +192,7 @@ func (p *Partition) RestartAt(epoch int32, seed *engine.Seed, start int64, run u
 	return p.set.dirs.DirOf(p.log).Do(func() error {
 		p.transitionMu.Lock()
 		defer p.transitionMu.Unlock()
-		if in, held := p.Held(); !held || in != epoch || p.Stored().Run != run {
+		if in, is := p.Held(); !is || in != epoch || p.Stored().Run != run {
 			return ErrNotLeader
 		}
 		if err := p.log.ResetToSeed(seed, start, run); err != nil {

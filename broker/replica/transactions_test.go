@@ -168,7 +168,9 @@ func TestReplicaThatMissedDeletionsBeginsAnew(t *testing.T) {
 		if err := w.at(2).UpdateWatermarks(s.in, 3, 0); err != nil {
 			t.Fatal(err)
 		}
-		w.at(2).stale, w.at(2).electable = true, electable
+		if w.at(2).stale, w.at(2).standing = true, outside; electable {
+			w.at(2).standing = inELR
+		}
 		if !electable { // nor does the leader take it for one
 			rp, alone := w.img.TopicByID(w.topic).Partition(0), []raft.ISRMember{{ID: 1, BrokerEpoch: w.nodes[1].epoch}}
 			change := raft.ISRChange{TopicID: w.topic, LeaderEpoch: rp.LeaderEpoch, PartitionEpoch: rp.PartitionEpoch, ISR: alone}

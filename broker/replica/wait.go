@@ -219,7 +219,7 @@ func (w *waiters) call(err error, driver bool) {
 func (p *Partition) Watch(w ProgressWaiter, seen int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.hw.Load() != seen || p.failed != nil || p.role == offline {
+	if p.hw.Load() != seen || !p.state.hasRole() {
 		return false
 	}
 	p.watchers.add(w)
@@ -230,7 +230,7 @@ func (p *Partition) Watch(w ProgressWaiter, seen int64) bool {
 func (p *Partition) WatchStable(w ProgressWaiter, seen int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.LastStableOffset() != seen || p.failed != nil || p.role == offline {
+	if p.LastStableOffset() != seen || !p.state.hasRole() {
 		return false
 	}
 	p.stableWatchers.add(w)

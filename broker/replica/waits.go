@@ -51,7 +51,7 @@ func (c *WaitCounter) Count(s *Set) (w Waits) {
 func (c *WaitCounter) add(p *Partition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.role != leader {
+	if p.state != leading {
 		return
 	}
 	flushed := p.log.AckEnd()

@@ -12,7 +12,7 @@ import (
 )
 
 // This file checks docs/internals/failure-handling.md, "When a partition is available". It does not ask the metadata which replicas are
-// eligible, and it does not use package compare.
+// eligible, and it does not use package recovery.
 
 var outageSeeds = flag.Int("sim.outages", 200, "seeds of the simulation in which dead nodes stay silent")
 
@@ -113,7 +113,7 @@ func (w *world) hasWhatItNeeds(p *partLedger) bool {
 		up++
 		if epoch, member := set[id]; member {
 			intact++
-			certain = certain || len(set) == 1 && !lagged(n, p, rp) || n.up && n.epoch != 0 && (n.epoch == epoch || !n.comparison.unclean)
+			certain = certain || len(set) == 1 && !lagged(n, p, rp) || n.up && n.epoch != 0 && (n.epoch == epoch || n.recoverer.CleanStop)
 		}
 	}
 	return up >= img.MinISR(img.TopicByID(p.topicID), rp) && (intact >= 2 || certain)

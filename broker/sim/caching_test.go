@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/cluster/compare"
+	"millrace/broker/cluster/recovery"
 	"millrace/broker/replica"
 	"millrace/internal/testkit/testseed"
 	"millrace/raft"
@@ -17,18 +17,38 @@ import (
 
 var cachingSeeds = flag.Int("sim.caching", 150, "seeds of the simulation of write caching")
 
-// acceptsLoss notes that an elected replica is about to give up what the longest log lacks.
-func (l *ledger) acceptsLoss(n *node, loss compare.Loss) {
-	p := l.find(loss.Partition.TopicID, loss.Partition.Index)
-	if p == nil {
-		return
+// proposes notes the verdicts of a command that give up what the longest log lacks, and the replicas that they go on without.
+func (l *ledger) proposes(n *node, c raft.Command) {
+	accept := func(topic raft.UUID, index, partitionEpoch int32, silent []int32) {
+		p := l.find(topic, index)
+		if p == nil || l.image(p).PartitionEpoch != partitionEpoch {
+			return
+		}
+		if !p.t.caching && !p.t.unclean && !n.rotten {
+			l.w.fail("%s: node %d accepts a loss in a topic that has never cached", p, n.id)
+		}
+		if rp := l.image(p); l.w.log.Head().Level < raft.RecoveryLevel { // an election does not name them
+			silent = slices.DeleteFunc(slices.Clone(rp.Replicas), rp.Eligible)
+		} else if i := slices.IndexFunc(silent, rp.Eligible); i >= 0 && !p.t.unclean {
+			l.w.fail("%s: node %d goes on without node %d, which is eligible", p, n.id, silent[i])
+		}
+		epoch := l.image(p).LeaderEpoch + 1
+		p.losses[epoch] = append(p.losses[epoch], silent...)
 	}
-	l.w.tracef("node %d lets %s go on with node %d, which has it to %d; silent are %v", n.id, p, loss.Leader, loss.End, loss.Silent)
-	if !p.t.caching && !n.rotten {
-		l.w.fail("%s: node %d accepts a loss in a topic that has never cached", p, n.id)
+	switch c := c.(type) {
+	case raft.RecoverPartitions:
+		for _, v := range c.Verdicts {
+			if v.Action == raft.AcceptLoss || v.Action == raft.ElectUncleanly {
+				accept(v.TopicID, v.Partition, v.PartitionEpoch, v.Nodes)
+			}
+		}
+	case raft.ElectLeaders:
+		for _, e := range c.Partitions {
+			if e.Unclean {
+				accept(e.TopicID, e.Partition, e.PartitionEpoch, nil)
+			}
+		}
 	}
-	epoch, _ := loss.Partition.LeaderEpoch()
-	p.losses[epoch+1] = append(p.losses[epoch+1], loss.Silent...)
 }
 
 // checkCachedLoss fails if a replica that has responded had more acknowledged records than the new leader, whose log ends at end.
@@ -122,7 +142,7 @@ var cachingStories = map[string]func() string{
 			w.node(4).crash(false)
 			w.node(5).crash(false)
 			w.node(4).start()
-			if w.pass(2 * compare.Patience); w.stats.cachedCrashes > 0 {
+			if w.pass(2 * recovery.Patience); w.stats.cachedCrashes > 0 {
 				w.fail("the partition goes on without a replica that was in sync")
 			}
 			w.node(5).start()

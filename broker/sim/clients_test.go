@@ -273,7 +273,7 @@ func (pr *producer) failed(round int, code int16) {
 	if !pr.idempotent() {
 		pr.queue = nil
 	}
-	unclean := pr.w.ledger.image(pr.p).UncleanEpoch
+	unclean := pr.w.ledger.image(pr.p).LossEpoch()
 	taken := unclean > pr.bumped || pr.p.start > 0 || pr.p.t.cleanup != ""
 	if code == codeOutOfOrder && taken && len(pr.queue) > 0 {
 		pr.bump(unclean)
@@ -367,7 +367,7 @@ func (c *consumer) fresh(token int, epoch int32) bool {
 }
 
 func (c *consumer) setBack() {
-	if u := c.w.ledger.image(c.p).UncleanEpoch; u > c.void {
+	if u := c.w.ledger.image(c.p).LossEpoch(); u > c.void {
 		c.void, c.position, c.read, c.latest = u, 0, replica.NoEpoch, 0
 	}
 }
@@ -429,7 +429,7 @@ func (c *consumer) fetch(to *node, token int) {
 // api_offset_for_leader_epoch.go. An end below its position would say that records were lost (KIP-320). read and position are from when
 // the request left: the consumer may have heard of a newer leader since.
 func (c *consumer) validate(leader *node, log *engine.Log, epoch, read int32, position int64) {
-	if read == replica.NoEpoch || read > epoch || c.w.ledger.void(c.p, epoch) || c.w.ledger.image(c.p).UncleanEpoch > c.void {
+	if read == replica.NoEpoch || read > epoch || c.w.ledger.void(c.p, epoch) || c.w.ledger.image(c.p).LossEpoch() > c.void {
 		return
 	}
 	if known, end := log.EndOffsetForEpoch(read); known == replica.NoEpoch || end < position {

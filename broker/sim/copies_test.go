@@ -27,7 +27,7 @@ func (c *copyState) lose() { c.held, c.owed = 0, max(c.owed, c.held) }
 
 // holdInSync notes that the in-sync replicas have all acknowledged records.
 func (p *partLedger) holdInSync(rp *raft.Partition) {
-	if rp.UncleanEpoch > p.unclean {
+	if rp.LossEpoch() > p.unclean {
 		return // the ledger does not know yet what the election has given up
 	}
 	for _, id := range rp.ISR {
@@ -51,7 +51,7 @@ func (l *ledger) followReplicas(p *partLedger, rp *raft.Partition) {
 // needReplacement fails unless a replica other than id has the acknowledged records below an offset.
 func (l *ledger) needReplacement(p *partLedger, rp *raft.Partition, id int32, below int64) {
 	has := func(other int32) bool { return other != id && p.copies[other].held >= below }
-	if below > 0 && !p.mayStrand && rp.UncleanEpoch <= p.unclean && !slices.ContainsFunc(rp.Replicas, has) {
+	if below > 0 && !p.mayStrand && rp.LossEpoch() <= p.unclean && !slices.ContainsFunc(rp.Replicas, has) {
 		l.w.fail("%s: node %d gives up the records below %d, which no other replica has: %+v", p, id, below, *rp)
 	}
 }
@@ -72,7 +72,7 @@ func (l *ledger) watchCopies(n *node) {
 			continue
 		}
 		// What a new process lacks was lost by its disk, and what an unclean election takes is not known before its winner leads.
-		if rp := l.image(p); shrunk && rp.UncleanEpoch <= p.unclean && c.held > p.expired {
+		if rp := l.image(p); shrunk && rp.LossEpoch() <= p.unclean && c.held > p.expired {
 			l.discarded(p, rp, n.id, end)
 		}
 		c.held = end

@@ -136,7 +136,7 @@ func (l *ledger) image(p *partLedger) *raft.Partition {
 
 // void reports whether what a leader of an epoch says does not count: an unclean election has replaced it, or the topic is gone.
 func (l *ledger) void(p *partLedger, epoch int32) bool {
-	return p.gone || epoch < l.image(p).UncleanEpoch
+	return p.gone || epoch < l.image(p).LossEpoch()
 }
 
 // acknowledged notes that a producer was told that its batch is at base, by a leader of an epoch.
@@ -203,19 +203,19 @@ func (l *ledger) leads(n *node) func(*replica.Partition) {
 		end := rp.Log().AppendedEnd()
 		l.w.tracef("node %d leads %s in epoch %d: log to %d, high watermark %d; acknowledged to %d", n.id, p, epoch, end, rp.HighWatermark(), p.end)
 		late := epoch < img.LeaderEpoch
-		if late && epoch != img.UncleanEpoch || l.void(p, epoch) {
+		if late && epoch != img.LossEpoch() || l.void(p, epoch) {
 			return // of late leaders, only one that was elected uncleanly matters: its log decides what is lost
 		}
 		if n.powerIsOut() {
 			return // it crashes before it serves a request, and its log cannot be read
 		}
-		if img.UncleanEpoch > p.unclean {
-			if silent, accepted := p.losses[img.UncleanEpoch]; accepted && !p.t.unclean && !p.strands {
+		if img.LossEpoch() > p.unclean {
+			if silent, accepted := p.losses[img.LossEpoch()]; accepted && !p.t.unclean && !p.strands {
 				l.checkCachedLoss(p, n, end, silent)
 			} else if !p.t.unclean && !p.strands {
-				l.w.fail("%s: an unclean election of %d in epoch %d, which the topic does not allow", p, n.id, img.UncleanEpoch)
+				l.w.fail("%s: an unclean election of %d in epoch %d, which the topic does not allow", p, n.id, img.LossEpoch())
 			}
-			p.unclean = img.UncleanEpoch
+			p.unclean = img.LossEpoch()
 			l.excuse(p, n, rp.Log())
 		}
 		if late {

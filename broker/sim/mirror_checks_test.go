@@ -192,7 +192,7 @@ func (m *mirrorWorld) checkAcks(c *copied, pr *movedProducer) {
 	for _, a := range pr.acks {
 		same := func(h *batch.Header) bool { return h.BaseOffset == a.BaseOffset && h.BaseTimestamp == a.BaseTimestamp }
 		switch {
-		case a.topic != c.topic.ID || c.from.index != 0 || a.epoch < c.meta.UncleanEpoch:
+		case a.topic != c.topic.ID || c.from.index != 0 || a.epoch < c.meta.LossEpoch():
 		case slices.ContainsFunc(c.from.all, func(b *sourceBatch) bool { return b.removed && same(&b.Header) }):
 		case a.BaseOffset < c.leader.Log().LogStartOffset():
 		case !slices.ContainsFunc(c.batches, func(b copiedBatch) bool { return same(&b.Header) }):

@@ -66,7 +66,7 @@ type node struct {
 	set          *replica.Set   // nil before the registration is in the process's image
 	streams      *streams
 	healing      *healing
-	comparison   *comparison
+	recoverer    *recoverer
 	seen         int                     // images that its raft replica has: an index of world.log
 	follows      int                     // of those, what the partitions follow; -1: none
 	applied      uint64                  // raft index of the one that they have followed to the end
@@ -172,7 +172,7 @@ func (n *node) afterwards(inc int) {
 		return
 	}
 	n.w.ledger.watchCopies(n)
-	n.lookForElected()
+	n.lookForCandidates()
 	n.stepCheckers()
 	n.kick()
 }
@@ -281,7 +281,7 @@ func (n *node) start() {
 	n.frozen, n.deferred, n.waits, n.refused, n.ending, n.applied = 0, nil, nil, false, false, 0
 	n.beginSession()
 	n.random(n.incarnation[:])
-	n.healing, n.comparison = new(healing), n.newComparison()
+	n.healing, n.recoverer = new(healing), n.newRecoverer()
 	n.beginChecking()
 	n.openHandOvers()
 	store, err := n.openDirs()
@@ -377,7 +377,7 @@ func (n *node) follow() {
 			OnResign:     n.resigns,
 			Stopped:      func(p *replica.Partition, err error) { n.w.ledger.stopped(n, p, err) },
 			Between:      n.between,
-			Compares:     n.w.plan.compares,
+			Recovers:     n.w.plan.compares,
 		}
 		if n.w.tiers != nil {
 			n.w.tiers.open(n, o)
@@ -426,7 +426,6 @@ func (n *node) between() {
 // serve begins what a registered broker does all the time.
 func (n *node) serve() {
 	n.serves = true
-	n.beginComparing()
 	n.keepHealing()
 	if len(n.drives) > 0 {
 		n.keepDirectories()
@@ -535,7 +534,7 @@ func (n *node) close() {
 	ctx := context.Background()
 	err := n.store.Close(ctx)
 	n.e, n.store = nil, nil
-	if err == nil && !(n.comparison.unclean && n.set.ElectableUncompared()) {
+	if err == nil && (n.recoverer.CleanStop || !n.set.EligibleUnverified()) {
 		n.writeRegistration(membership.Registration{BrokerEpoch: n.epoch, CleanStop: true})
 	}
 	if n.powerIsOut() {

@@ -25,7 +25,7 @@ func (n *node) register() {
 		n.failed("losses", err)
 		return
 	}
-	n.comparison.registering(n, img, &cmd, last.StoppedCleanly(img, n.id))
+	n.recoverer.CleanStop = last.StoppedCleanly(img, n.id)
 	n.tryRegister(cmd)
 }
 
@@ -47,7 +47,6 @@ func (n *node) tryRegister(cmd raft.RegisterBrokerV2) {
 		}
 		n.epoch, n.bare = r.Value, false
 		n.beginSession()
-		n.comparison.responder.Registered(n.epoch)
 		n.w.tracef("node %d is registered: epoch %d, lost %v", n.id, n.epoch, cmd.Damaged)
 		n.follow()
 	})

@@ -195,7 +195,7 @@ var diskStories = map[string]func() string{
 			s.start(s.n)
 			s.start(short)
 			s.pass(3 * time.Second)
-			if rp := s.ledger.image(s.p); rp.Leader != short.id || !slices.Contains(rp.Offline, s.n.id) || short.replica(s.p).Log().AppendedEnd() >= s.p.end {
+			if rp := s.ledger.image(s.p); rp.Elected() != short.id || !slices.Contains(rp.Offline, s.n.id) || short.replica(s.p).Log().AppendedEnd() >= s.p.end {
 				s.fail("no progress in the story: the short log is not elected beside an offline one: %s", s.describe())
 			}
 		})

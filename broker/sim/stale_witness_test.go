@@ -50,7 +50,7 @@ func staleWitness(seed uint64, level uint16) outcome {
 		a.start()
 		w.await("A is back", func() bool { return w.log.Head().Live(a.id) && a.replica(p) != nil })
 		b.crash(false)
-		w.await("A is elected", func() bool { return w.ledger.image(p).Leader == a.id })
+		w.await("A is elected", func() bool { return w.ledger.image(p).Elected() == a.id })
 		b.start()
 		w.await("B is back", func() bool { return w.log.Head().Live(b.id) && b.replica(p) != nil })
 

@@ -194,7 +194,7 @@ func (a *auditor) readFrom(n *node, p *replica.Partition) {
 	if w.ledger.void(a.p, epoch) {
 		return
 	}
-	if u := w.ledger.image(a.p).UncleanEpoch; u > a.void || a.position < p.Log().LogStartOffset() || a.hidden == nil {
+	if u := w.ledger.image(a.p).LossEpoch(); u > a.void || a.position < p.Log().LogStartOffset() || a.hidden == nil {
 		a.void = u
 		a.restart(p.Log().LogStartOffset())
 	}

@@ -228,7 +228,7 @@ func (r *committedReader) poll() {
 // readFrom fetches until the node has no more records at hand. It reports whether the reader is at the last stable offset.
 func (r *committedReader) readFrom(n *node) (atEnd bool) {
 	p := n.replica(r.p)
-	if u := r.w.ledger.image(r.p).UncleanEpoch; u > r.void {
+	if u := r.w.ledger.image(r.p).LossEpoch(); u > r.void {
 		r.void, r.position, r.latest, r.got = u, 0, 0, map[int64]bool{}
 	}
 	epoch, _ := p.LeaderEpoch()

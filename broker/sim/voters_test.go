@@ -1,12 +1,10 @@
 package sim
 
 import (
-	"maps"
-	"slices"
+	"context"
 	"time"
 
-	"millrace/broker/cluster/roles"
-	"millrace/engine/dirs"
+	"millrace/broker/cluster/recovery"
 	"millrace/raft"
 	"millrace/raft/controller"
 	planner "millrace/raft/controller/plan"
@@ -173,24 +171,9 @@ func (v *voter) carryOut(d controller.Decision) {
 		propose()
 		return
 	}
-	b := roles.NewBallot(v.n.image(), e.Partitions, false)
-	logEnds := func(o *node) map[dirs.Key]controller.LogEnd {
-		ends := map[dirs.Key]controller.LogEnd{}
-		for _, k := range b.Questions[o.id] {
-			if epoch, end := roles.LogEnd(o.store, o.set, k); end >= 0 {
-				ends[k] = controller.LogEnd{Broker: o.id, Epoch: epoch, End: end}
-			}
-		}
-		return ends
-	}
-	askEach(v.n, slices.Sorted(maps.Keys(b.Questions)), logEnds, func(answers map[int32]map[dirs.Key]controller.LogEnd) {
-		for _, ends := range answers {
-			for k, end := range ends {
-				b.Add(k, end)
-			}
-		}
-		b.Close()
-		if d, ok = v.core.Chosen(v.n.image(), e, len(answers) == len(b.Questions)); ok {
+	process{v.n, v.n.inc}.Go(func() {
+		all := v.n.recoverer.Choose(context.Background(), v.n.image(), e.Partitions, recovery.Unclean)
+		if d, ok = v.core.Chosen(v.n.image(), e, all); ok {
 			v.w.ledger.choosing(d.Command.(raft.ElectLeaders))
 			propose()
 		}
@@ -236,6 +219,7 @@ func (w *world) committed(old, now *raft.Image, c raft.Command, r raft.Result) {
 	}
 	w.workingSets.committed(w, old, now, c)
 	w.ledger.committed(now)
+	w.ambushElections(old, now)
 	if w.moves != nil {
 		w.moves.committed(old, now)
 	}

@@ -74,6 +74,7 @@ type plan struct {
 	cacheBytes int64
 	longPolls  bool
 
+	ambushes    int // faults that are left for the steps of recoveries
 	nodes       int
 	drives      int // disks of each node beside the first
 	topics      []*topicPlan
@@ -152,6 +153,7 @@ type stats struct {
 	cachedCrashes, cachedLost               int // crashes of all replicas of a caching partition, and those that took records
 	shortened, yielded                      int // WALs that lost their last commits; elected replicas that handed the lead to a longer log
 	back, unavailable                       int // partitions that accepted records beside a silent replica; those that should have
+	ambushes                                int // faults at the steps of recoveries
 	held                                    int // waits for a turn
 	given                                   int // partitions that were given up for one
 	cleaned                                 int // acknowledged batches that retention or compaction took
@@ -198,6 +200,7 @@ func (s *stats) add(o stats) {
 	s.cleaned += o.cleaned
 	s.rotten += o.rotten
 	s.given += o.given
+	s.ambushes += o.ambushes
 	s.back, s.held = s.back+o.back, s.held+o.held
 	s.cachedCrashes, s.cachedLost = s.cachedCrashes+o.cachedCrashes, s.cachedLost+o.cachedLost
 	s.shortened, s.yielded = s.shortened+o.shortened, s.yielded+o.yielded
@@ -493,7 +496,7 @@ func (w *world) traceCommand(old, now *raft.Image, c raft.Command, r raft.Result
 	w.tracef("committed %d: %T %v %s", now.Index, c, r.Code, r.Detail)
 	for _, change := range raft.TopicChanges(old, now) {
 		for i, p := range change.Partitions() {
-			w.tracef("    %s-%d: leader %d epoch %d/%d isr %v elr %v replicas %v unclean %d recovering %t refilling %v", change.New.Name, i, p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.ISR, p.ELR, p.Replicas, p.UncleanEpoch, p.Recovering, p.Refilling)
+			w.tracef("    %s-%d: leader %d epoch %d/%d isr %v elr %v replicas %v unclean %d recovering %t refilling %v lost %d recovery %v", change.New.Name, i, p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.ISR, p.ELR, p.Replicas, p.UncleanEpoch, p.Recovering, p.Refilling, p.LostEpoch, p.Recovery)
 		}
 	}
 }

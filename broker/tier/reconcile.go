@@ -86,7 +86,7 @@ func (m *Manager) reconcile(l *leader) task {
 func (m *Manager) restart(p *replica.Partition, rp *raft.Partition, run uint64, at raft.TierPointer, seed *engine.Seed) error {
 	log := p.Log()
 	end, own := log.AppendedEnd(), log.EpochAt(at.End-1)
-	if older := min(own, at.Epoch); end > at.End && rp.UncleanEpoch <= older && !raft.RecoveredBetween(older, rp.LeaderEpoch) {
+	if older := min(own, at.Epoch); end > at.End && rp.LossEpoch() <= older && !raft.RecoveredBetween(older, rp.LeaderEpoch) {
 		err := fmt.Errorf("offset %d has leader epoch %d in the object store and %d in this log, although there was no unclean election", at.End-1, at.Epoch, own)
 		p.Stop(err)
 		return err

@@ -138,8 +138,8 @@ const (
 	LeadUncompared = false
 	// OfflineNotAwaited: an elected replica does not wait for an eligible one whose disk is offline.
 	OfflineNotAwaited = false
-	// HandOverUnadmitted: an elected replica hands the lead to a member of the ELR directly, and so stops being eligible.
-	HandOverUnadmitted = false
+	// StaleLeaderCutsWinner: a recovery elects a replica that an earlier leader may still truncate.
+	StaleLeaderCutsWinner = false
 	// CompareEndsOnly: an elected replica keeps records that a witness has deleted.
 	CompareEndsOnly = false
 	// StaleELR: replicas stay eligible although records were acknowledged without them.

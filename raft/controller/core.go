@@ -309,6 +309,7 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 					e.Leader = to
 					moves.add(e, m.InMaintenance(p.Leader))
 				}
+			case p.Recovery != nil: // its candidate decides
 			case eligible(m, p):
 				clean.Partitions = append(clean.Partitions, e)
 			default:

@@ -176,22 +176,3 @@ func mayEnd(m *raft.Image, t *raft.Topic, p *raft.Partition) bool {
 	}
 	return inSync >= m.MinISR(t, &raft.Partition{Replicas: to})
 }
-
-// LogEnd is the end of a replica's log, for a partition that lost all in-sync replicas.
-type LogEnd struct {
-	Broker int32
-	Epoch  int32 // leader epoch of its last record
-	End    int64
-}
-
-// Recover returns the broker with the greatest (epoch, end): an unclean election of it loses the fewest records. It
-// returns NoBroker if ends is empty.
-func Recover(ends []LogEnd) int32 {
-	best := LogEnd{Broker: raft.NoBroker, Epoch: -2}
-	for _, e := range ends {
-		if c := cmp.Or(cmp.Compare(e.Epoch, best.Epoch), cmp.Compare(e.End, best.End)); c > 0 || c == 0 && e.Broker < best.Broker {
-			best = e
-		}
-	}
-	return best.Broker
-}

@@ -258,16 +258,3 @@ func TestPlacementAvoidsBrokersWithoutSpaceUnlessTooFewOthersExist(t *testing.T)
 		}
 	}
 }
-
-// cluster.md, Controller: "a logged unclean recovery picks the greatest (epoch, end)".
-func TestRecoveryPicksTheGreatestEpochThenEnd(t *testing.T) {
-	if b := Recover([]LogEnd{{1, 4, 1000}, {2, 5, 10}, {3, 5, 11}}); b != 3 {
-		t.Fatal(b)
-	}
-	if b := Recover([]LogEnd{{3, 5, 11}, {2, 5, 11}}); b != 2 {
-		t.Fatal(b)
-	}
-	if b := Recover(nil); b != raft.NoBroker {
-		t.Fatal(b)
-	}
-}

@@ -211,6 +211,9 @@ func (s *sim) pass(d time.Duration) {
 		if s.now%(500*ms) == 0 {
 			s.isrs()
 		}
+		if verdicts := simraft.Verdicts(s.head()); verdicts != nil {
+			s.propose(verdicts)
+		}
 		s.produce()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/raft"
+	"millrace/raft/simraft"
 )
 
 // world is a log of commands: the state of a cluster without raft.
@@ -35,6 +36,9 @@ func (w *world) do(c raft.Command) raft.Result {
 		w.t.Fatal(err)
 	}
 	w.m = m
+	if verdicts := simraft.Verdicts(m); verdicts != nil {
+		w.do(verdicts)
+	}
 	return r
 }
 

@@ -18,3 +18,21 @@ func Confirmations(m *raft.Image) (list []raft.Command) {
 	}
 	return list
 }
+
+// Verdicts returns the command by which all candidates of recoveries lead, as if no log had lost anything. It returns nil if there is none.
+func Verdicts(m *raft.Image) raft.Command {
+	var c raft.RecoverPartitions
+	for _, t := range m.SortedTopics() {
+		for i, p := range t.Partitions.All() {
+			if id := p.Elected(); p.Recovery != nil {
+				c.Verdicts = append(c.Verdicts, raft.Verdict{
+					TopicID: t.ID, Partition: int32(i), PartitionEpoch: p.PartitionEpoch, Action: raft.Lead, Broker: id, BrokerEpoch: m.Broker(id).Epoch,
+				})
+			}
+		}
+	}
+	if len(c.Verdicts) == 0 {
+		return nil
+	}
+	return c
+}

@@ -138,6 +138,12 @@ groups:
         annotations:
           summary: "partitions are led by a replica that may lack acknowledged records"
           action: "The log of the node that decided it names them: UNCLEAN election. What only the lost replicas had is gone; where the topics allow that by themselves, look whether they should (unclean.leader.election.enable)."
+      - alert: MillraceCachedRecordsAtRisk
+        expr: sum by (job) (increase(millrace_cached_losses_total[1h])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "partitions with write.caching may have lost their last records in a crash of all in-sync replicas"
+          action: "The log of the node that decided it names each partition, and the offset from which it goes on. Producers were not told which of their records are gone."
       - alert: MillracePartitionsUnderMinISR
         expr: max by (job) (millrace_cluster_partitions_under_min_isr) > 0
         for: 1m

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"millrace/broker/protocol/errcode"
+	"millrace/broker/protocol/tagged"
 	"millrace/broker/request"
 	"millrace/broker/request/topicname"
 	"millrace/broker/security/acl"
@@ -113,6 +114,9 @@ func (h *Handlers) describedPartition(img *raft.Image, rc *request.Context, inde
 	r.LeaderID, r.ErrorCode = h.view.LeaderFor(img, p, rc.Listener)
 	r.Replicas, r.ISR, r.OfflineReplicas = p.Replicas, p.ISR, h.view.OfflineReplicas(img, p, rc.Listener)
 	r.EligibleLeaderReplicas = append([]int32{}, p.ELR...)
+	if p.Recovery != nil {
+		tagged.SetAwaited(&r, p.Recovery.Awaited)
+	}
 	r.LastKnownELR = []int32{}
 	if p.Leader == raft.NoLeader && len(p.ISR)+len(p.ELR) == 0 && p.LastLeader != raft.NoLeader {
 		r.LastKnownELR = append(r.LastKnownELR, p.LastLeader)

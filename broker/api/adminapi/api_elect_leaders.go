@@ -3,6 +3,7 @@ package adminapi
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"millrace/broker/cluster/membership"
@@ -23,9 +24,9 @@ const (
 
 // ElectLeaders handles versions 0-2 (1: unclean elections). A preferred election makes the first replica the leader if it is live
 // and in sync, once it has all acknowledged records. An unclean one is for partitions without a leader and without a live eligible replica. It elects the live
-// replica with the longest log, and loses the records that only other replicas have. It also ends the wait of an elected
-// replica whose partition may have lost cached records. If the request has no topics, it is
-// for all partitions, and the answer omits those that need no election.
+// replica with the longest log, and loses the records that only other replicas have. It also ends the wait of a recovery,
+// unless that of a flushed log ends by itself. If the request has no topics, it is for all partitions, and the answer omits those that
+// need no election.
 func (h *Handlers) ElectLeaders(ctx context.Context, rc *request.Context, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	ctx, cancel := request.AdminDeadline(ctx, req.TimeoutMillis)
 	defer cancel()
@@ -85,7 +86,6 @@ type election struct {
 	index    int32
 	optional bool // the request did not list the partition
 	unclean  bool
-	place    membership.LogPlace // set if an unclean election is wanted although the metadata has a leader
 	err      error
 }
 
@@ -93,7 +93,7 @@ type election struct {
 func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted []*election) error {
 	var list []raft.Election
 	var of []*election
-	led := map[int32][]membership.LogPlace{}
+	elected := map[membership.LogPlace][]*election{} // unclean elections of partitions that have a leader or a candidate
 	for _, e := range wanted {
 		t := img.Topic(e.topic)
 		if t == nil {
@@ -113,9 +113,9 @@ func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted
 		}
 		if e.err == nil {
 			list, of = append(list, c), append(of, e)
-		} else if kind == electUnclean && p.Leader != raft.NoLeader {
-			e.place = membership.LogPlace{Topic: t.ID, Partition: e.index}
-			led[p.Leader] = append(led[p.Leader], e.place)
+		} else if kind == electUnclean && p.Elected() != raft.NoLeader {
+			at := membership.LogPlace{Topic: t.ID, Partition: e.index}
+			elected[at] = append(elected[at], e)
 		}
 	}
 	command := func(part []raft.Election) raft.Command {
@@ -133,9 +133,8 @@ func (h *Handlers) elect(ctx context.Context, img *raft.Image, kind int8, wanted
 		}
 		of[i].err, of[i].unclean = electionFault(e), list[i].Unclean
 	}
-	ended := h.member.EndWaits(ctx, led)
-	for _, e := range wanted {
-		if ended[e.place] {
+	for _, at := range h.member.EndWaits(ctx, slices.Collect(maps.Keys(elected))) {
+		for _, e := range elected[at] {
 			e.err, e.unclean = nil, true
 		}
 	}
@@ -175,6 +174,9 @@ func mayElectUncleanly(img *raft.Image, p *raft.Partition) (bool, error) {
 	switch {
 	case p.Leader != raft.NoLeader:
 		return false, request.Errorf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
+	case p.Recovery != nil:
+		return false, request.Errorf(errcode.EligibleLeadersNotAvailable,
+			"The partition is recovering, and waits for the nodes %v. That wait loses nothing, and ends by itself within a minute.", p.Recovery.Awaited)
 	case slices.ContainsFunc(p.ISR, may) || slices.ContainsFunc(p.ELR, may):
 		return false, nil // a clean election is possible
 	case !slices.ContainsFunc(p.Replicas, may):

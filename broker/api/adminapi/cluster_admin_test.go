@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"millrace/broker"
 	"millrace/broker/cluster/membership"
+	"millrace/broker/cluster/recovery"
 	"millrace/broker/request/topicname"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/testcluster"
@@ -255,10 +257,15 @@ func TestUncleanElectionOfATopicTakesWhoLacksLeast(t *testing.T) {
 	if p := f.Broker(1).Meta.Image().Partition("a", 0); p.Leader != raft.NoLeader {
 		t.Fatalf("%+v", p)
 	}
-	f.Broker(4).Meta.Port().Serve(calls.LogEnds.Number, func(context.Context, transport.Identity, []byte) ([]byte, error) {
-		f.Member(4).ServeLogEnds() // from the next question on
-		return nil, errors.New("not now")
-	})
+	var asked atomic.Bool
+	b := f.Broker(4)
+	calls.Method[[]recovery.Question, recovery.Response]{Entry: calls.CompareLogs}.Serve(b.Meta,
+		func(_ context.Context, _ transport.Identity, questions []recovery.Question) (recovery.Response, error) {
+			if !asked.Swap(true) {
+				return recovery.Response{}, errors.New("not now")
+			}
+			return recovery.Responder{Dirs: b.Dirs, Partitions: b.Partitions}.Respond(questions), nil
+		})
 	admin := kadm.NewClient(f.Client(1))
 	if _, err := admin.AlterTopicConfigs(testcluster.Context(t), []kadm.AlterConfig{{Name: "unclean.leader.election.enable", Value: kadm.StringPtr("true")}}, "a"); err != nil {
 		t.Fatal(err)

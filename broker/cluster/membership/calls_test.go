@@ -3,9 +3,9 @@ package membership
 import (
 	"testing"
 
+	"millrace/broker/cluster/recovery"
 	"millrace/internal/testkit/testcalls"
 	"millrace/raft"
-	"millrace/raft/controller"
 )
 
 func TestCallsOfReleases(t *testing.T) {
@@ -13,7 +13,7 @@ func TestCallsOfReleases(t *testing.T) {
 	testcalls.Method(t, openMethod)
 	testcalls.Method(t, protocolsMethod)
 	testcalls.Method(t, logSizesMethod)
-	testcalls.Method(t, compareMethod)
+	testcalls.Method(t, compareMethod, "Age", "WasEligible")
 	testcalls.Method(t, endWaitsMethod)
 	testcalls.Method(t, handOverMethod)
 	testcalls.Method(t, paceMethod)
@@ -23,11 +23,6 @@ func TestCallsOfReleases(t *testing.T) {
 	for _, method := range []uint16{logEndsMethod.Number, logSizesMethod.Number} {
 		testcalls.Binary(t, method, "request", places, func(p []LogPlace) []byte { return appendLogPlaces(nil, p) }, decodeLogPlaces)
 	}
-
-	type ends = map[LogPlace]controller.LogEnd // the first log is missing
-	testcalls.Binary(t, logEndsMethod.Number, "response", ends{places[1]: {Epoch: 700, End: 1 << 40}},
-		func(e ends) []byte {
-			return appendLogEnd(appendLogEnd(nil, -1, -1), e[places[1]].Epoch, e[places[1]].End)
-		},
-		func(body []byte) (ends, error) { return decodeLogEnds(body, places) })
+	ends := encodeLogEnds([]recovery.Log{{}, {Intact: true, Epoch: 700, End: 1 << 40}})
+	testcalls.Sent(t, logEndsMethod.Number, "response", ends)
 }

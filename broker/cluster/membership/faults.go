@@ -78,9 +78,11 @@ type ComparisonWait struct {
 	// First has the first of them, each with the nodes for which it waits.
 	First []LeaderlessPartition `json:"first"`
 	// Left is the time until they lead without these nodes. That does not hold for all if Endless is set: such a node may have
-	// committed records that the elected replica lacks, but is not live.
+	// acknowledged records that the elected replica lacks.
 	Left    Milliseconds `json:"left_ms"`
 	Endless bool         `json:"endless,omitempty"`
+	// Cached counts those that wait without a limit because they may have lost cached records.
+	Cached int `json:"cached,omitempty"`
 }
 
 // TierHealth is the state of tiered storage on one node.

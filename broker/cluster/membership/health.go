@@ -14,7 +14,7 @@ func (c *clustered) health() health {
 	h := c.ownHealth()
 	h.Retreated, h.MovesVotes = c.retreat.Active(), true
 	h.Slow, h.SteppedBack = c.slowness.periods.Open(), c.slowness.steppedBack()
-	h.Comparing = c.comparison.waiting.Load()
+	h.Comparing = c.recoveries.waiting.Load()
 	return h
 }
 
@@ -32,7 +32,7 @@ func (n *node) stoppedReplicas() *StoppedReplicas {
 		}
 		if s.Count++; len(s.First) < leaderlessMax {
 			epoch, _ := p.LeaderEpoch()
-			lacks := errors.Is(why, replica.ErrLeaderLacks) && meta.UncleanEpoch <= epoch // a later unclean election has decided the matter
+			lacks := errors.Is(why, replica.ErrLeaderLacks) && meta.LossEpoch() <= epoch // a later unclean election has decided the matter
 			s.First = append(s.First, StoppedReplica{p.Topic, p.Index, why.Error(), lacks, meta.Leader})
 		}
 	}

@@ -25,7 +25,7 @@ func leaderNews(changes []raft.TopicChange, broker int32) (leads, leaderless log
 			switch {
 			case p.Leader == broker:
 				leads.Add(func() string { return fmt.Sprint(c.New.Name, "-", i, " ", p.ISR) })
-			case p.Leader == raft.NoLeader && slices.Contains(p.Replicas, broker):
+			case p.Elected() == raft.NoLeader && slices.Contains(p.Replicas, broker):
 				leaderless.Add(func() string { return fmt.Sprint(c.New.Name, "-", i, " ", slices.Concat(p.ISR, p.ELR)) })
 			}
 		}
@@ -33,22 +33,24 @@ func leaderNews(changes []raft.TopicChange, broker int32) (leads, leaderless log
 	return leads, leaderless
 }
 
-// uncleanElections counts the unclean elections in a change of the metadata that made broker a leader. Acknowledged records may
-// be lost in them.
-func uncleanElections(changes []raft.TopicChange, broker int32) (n int64) {
+// countLosses counts the elections in a change of the metadata that made this broker a leader, and may have lost acknowledged records.
+func (n *node) countLosses(changes []raft.TopicChange) {
 	for _, c := range changes {
 		for i, p := range c.Partitions() {
-			if was := c.Old.Partition(int32(i)); was != nil && was.UncleanEpoch != p.UncleanEpoch && p.Leader == broker {
-				n++
+			switch was := c.Old.Partition(int32(i)); {
+			case was == nil || p.Leader != n.o.NodeID:
+			case was.UncleanEpoch != p.UncleanEpoch:
+				n.unclean.Add(1)
+			case was.LostEpoch != p.LostEpoch:
+				n.cachedLosses.Add(1)
 			}
 		}
 	}
-	return n
 }
 
 // LeadersChanged implements Member.
 func (n *node) LeadersChanged(changes []raft.TopicChange) {
-	n.unclean.Add(uncleanElections(changes, n.o.NodeID))
+	n.countLosses(changes)
 	leads, leaderless := leaderNews(changes, n.o.NodeID)
 	if leads.Len() > 0 {
 		n.log.Info("broker became leader", "partitions", leads.String())
@@ -80,5 +82,5 @@ func (n *node) timeTakeover() {
 	})
 }
 
-// UncleanElections implements Member.
-func (n *node) UncleanElections() int64 { return n.unclean.Load() }
+// Losses implements Member.
+func (n *node) Losses() (unclean, cached int64) { return n.unclean.Load(), n.cachedLosses.Load() }

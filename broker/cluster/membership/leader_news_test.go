@@ -40,12 +40,18 @@ func TestNewsOfLeadersNamePartitionsAndWhoIsInSync(t *testing.T) {
 		expect(c, nil, nil)
 	}
 	expect(raft.FenceBroker{ID: 1, BrokerEpoch: epochs[1]}, nil, []string{"t-0 [1]", "t-1 [1]"})
-	expect(raft.UnfenceBroker{ID: 1, BrokerEpoch: epochs[1]}, []string{"t-0 [1]", "t-1 [1]"}, nil)
+	expect(raft.UnfenceBroker{ID: 1, BrokerEpoch: epochs[1]}, nil, nil)
+	expect(simraft.Verdicts(img), []string{"t-0 [1]", "t-1 [1]"}, nil)
 
 	do(raft.UnfenceBroker{ID: 2, BrokerEpoch: epochs[2]})
 	do(raft.FenceBroker{ID: 1, BrokerEpoch: epochs[1]})
 	_, changes := do(raft.ElectLeaders{Partitions: []raft.Election{{TopicID: raft.UUID{7}, PartitionEpoch: img.Partition("t", 0).PartitionEpoch, Leader: 2, Unclean: true}}})
-	if a, b := uncleanElections(changes, 1), uncleanElections(changes, 2); a != 0 || b != 1 {
+	counted := func(id int32) int64 {
+		n := node{o: Options{NodeID: id}}
+		n.countLosses(changes)
+		return n.unclean.Load()
+	}
+	if a, b := counted(1), counted(2); a != 0 || b != 1 {
 		t.Errorf("of one unclean election broker 1 counts %d, and broker 2, which leads since, %d", a, b)
 	}
 }

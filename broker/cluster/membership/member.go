@@ -40,12 +40,11 @@ type Member interface {
 	// ReportDirs tells the metadata now what has changed about the data directories, which otherwise follows within a moment.
 	// It blocks.
 	ReportDirs(ctx context.Context)
-	// LeadersChanged logs the leaderships that a change of the metadata gave to this broker or ended, and counts the unclean
-	// elections.
+	// LeadersChanged logs the leaderships that a change of the metadata gave to this broker or ended, and counts Losses.
 	LeadersChanged(changes []raft.TopicChange)
-	// UncleanElections returns how many unclean elections made this broker a leader.
-	UncleanElections() int64
-	// WaitingLeaders returns how many of this broker's replicas are elected, but wait for other nodes before they lead.
+	// Losses returns how often this broker became the leader by an unclean election, and how often with a log that may lack cached records.
+	Losses() (unclean, cached int64)
+	// WaitingLeaders returns how many partitions the metadata shows as led by this broker, although they wait for other nodes.
 	WaitingLeaders() int
 	// Flush sends the frames that replication has queued. Event loops call it at the end of a turn, and the engine
 	// after each commit of a shard that has its own thread.
@@ -63,15 +62,12 @@ type Member interface {
 	MayBeBehind() bool
 	// AwaitController returns when a node leads the metadata, or after a short time with an error.
 	AwaitController(ctx context.Context) error
-	// LogEnds asks brokers concurrently where their logs end. Brokers that do not answer are omitted; all is true if every
-	// broker answered.
-	LogEnds(ctx context.Context, ask map[int32][]LogPlace) (ends map[int32]map[LogPlace]controller.LogEnd, all bool)
 	// ChooseGreatest names in each unclean election of list the live replica with the greatest leader epoch and log end: it
 	// lacks the fewest records. all is true if every live replica answered.
 	ChooseGreatest(ctx context.Context, list []raft.Election) (all bool)
-	// EndWaits asks the leaders of some partitions to go on without the replicas that they wait for after a crash, which is an
-	// unclean election. It returns the partitions that do. Only those with write caching wait without end.
-	EndWaits(ctx context.Context, byLeader map[int32][]LogPlace) (ended map[LogPlace]bool)
+	// EndWaits lets partitions go on without the replicas that they wait for after a crash, if that wait has no limit or is one for
+	// cached records. It returns those that do.
+	EndWaits(ctx context.Context, places []LogPlace) (ended []LogPlace)
 	// Operator returns the calls by which an operator manages the cluster. The metadata must be open.
 	Operator() *Operator
 	// SharedSettings returns the names of the settings that have one value for all nodes.
@@ -166,11 +162,11 @@ type node struct {
 
 	balancer *balance.Balancer // nil until the metadata is open
 
-	comparison comparison
+	recoveries recoveries
 	slowness   *slowness
 	diskHolds  atomic.Bool // the home disk stalls now, which explains a fencing and outdated metadata
 
-	unclean atomic.Int64 // elections that made this broker a leader, possibly without acknowledged records
+	unclean, cachedLosses atomic.Int64 // see Member.Losses
 
 	reporting   sync.Mutex      // held from the making of a report of the directories until it is applied
 	reportLines logging.Limiter // about reports of offline replicas that must be repeated

@@ -5,36 +5,26 @@ import (
 	"errors"
 	"time"
 
-	"millrace/broker/cluster/compare"
 	"millrace/broker/cluster/handover"
 	"millrace/broker/cluster/pace"
+	"millrace/broker/cluster/recovery"
 	"millrace/broker/cluster/retreat"
 	"millrace/engine/dirs"
 	"millrace/raft"
 	"millrace/raft/calls"
-	"millrace/raft/controller"
 )
 
 var (
-	// logEndsMethod asks a broker where its logs end. The controller uses it before an unclean election to find the replica that
-	// lacks the fewest records.
-	//
-	//	request   for each log: topic id (16 bytes), partition (uvarint)
-	//	response  for each log, in the same order: leader epoch of the newest batch, end (varints)
-	//
-	// The response is -1 and -1 for a log that is missing, stopped or damaged. A damaged log may lack records before its end.
-	logEndsMethod = calls.Method[[]byte, []byte]{Entry: calls.LogEnds}
-	// compareMethod asks a broker for the logs with which an elected replica compares its own.
-	compareMethod = calls.Method[[]compare.Question, compare.Response]{Entry: calls.CompareLogs, Timeout: time.Second, MembersOnly: true}
-	// endWaitsMethod asks a broker to give up the replicas that some of its elected ones wait for. It returns those that go on.
-	endWaitsMethod = calls.Method[[]LogPlace, []LogPlace]{Entry: calls.EndWaits, Timeout: 10 * time.Second, MembersOnly: true}
+	// compareMethod asks a broker to describe its logs of some partitions that need a leader.
+	compareMethod = calls.Method[[]recovery.Question, recovery.Response]{Entry: calls.CompareLogs, Timeout: time.Second, MembersOnly: true}
 	// handOverMethod asks a leader to prepare planned changes of leaders, and a successor whether it is about to stop.
 	handOverMethod = calls.Method[handover.Question, handover.Answer]{Entry: calls.HandOver, Timeout: time.Second, MembersOnly: true}
 	// paceMethod asks a node how fast its disk and its followers are.
 	paceMethod = calls.Method[calls.None, retreat.Peer]{Entry: calls.Pace, Timeout: time.Second, MembersOnly: true}
 	// stepBackMethod asks a node to propose a command for one whose disk is slow.
 	stepBackMethod = calls.Method[retreat.Proposal, retreat.Outcome]{Entry: calls.StepBack, Timeout: isrTimeout, MembersOnly: true}
-	// logSizesMethod has the request of logEndsMethod. It returns the bytes of each log, or 0 for one that the broker does not have.
+	// logSizesMethod returns the bytes of each log, or 0 for one that the broker does not have. The request has a topic id (16 bytes) and
+	// a partition (uvarint) for each.
 	logSizesMethod = calls.Method[[]byte, []int64]{Entry: calls.LogSizes}
 	// openMethod asks a node which of its addresses anyone may use. One such address opens the whole cluster.
 	openMethod = calls.Method[calls.None, []string]{Entry: calls.OpenAddresses}
@@ -79,7 +69,7 @@ type LogPlace struct {
 // logPlacesMax bounds one question.
 const logPlacesMax = 10_000
 
-var errLogEnds = errors.New("malformed request or response about log end offsets")
+var errLogPlaces = errors.New("malformed request or response about logs")
 
 func appendLogPlaces(b []byte, places []LogPlace) []byte {
 	for _, p := range places {
@@ -94,42 +84,15 @@ func decodeLogPlaces(b []byte) ([]LogPlace, error) {
 	for len(b) > 0 {
 		var p LogPlace
 		if len(b) < len(p.Topic) || len(out) == logPlacesMax {
-			return nil, errLogEnds
+			return nil, errLogPlaces
 		}
 		b = b[copy(p.Topic[:], b):]
 		n, size := binary.Uvarint(b)
 		if size <= 0 || n > 1<<31-1 {
-			return nil, errLogEnds
+			return nil, errLogPlaces
 		}
 		p.Partition, b = int32(n), b[size:]
 		out = append(out, p)
-	}
-	return out, nil
-}
-
-func appendLogEnd(b []byte, epoch int32, end int64) []byte {
-	return binary.AppendVarint(binary.AppendVarint(b, int64(epoch)), end)
-}
-
-// decodeLogEnds decodes an answer. Logs that the broker does not have are omitted.
-func decodeLogEnds(b []byte, places []LogPlace) (map[LogPlace]controller.LogEnd, error) {
-	out := map[LogPlace]controller.LogEnd{}
-	for _, p := range places {
-		epoch, n := binary.Varint(b)
-		if n <= 0 || epoch < -1 || epoch > 1<<31-1 {
-			return nil, errLogEnds
-		}
-		b = b[n:]
-		end, n := binary.Varint(b)
-		if n <= 0 || end < -1 {
-			return nil, errLogEnds
-		}
-		if b = b[n:]; end >= 0 {
-			out[p] = controller.LogEnd{Epoch: int32(epoch), End: end}
-		}
-	}
-	if len(b) > 0 {
-		return nil, errLogEnds
 	}
 	return out, nil
 }

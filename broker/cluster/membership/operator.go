@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/cluster/balance"
+	"millrace/broker/cluster/recovery"
 	"millrace/raft"
 )
 
@@ -29,10 +30,12 @@ type Operator struct {
 	open func() []string
 	// askHealth returns the health of the nodes that answer.
 	askHealth func(ctx context.Context, nodes []int32) map[int32]health
+	// endWaits is node.endWaits.
+	endWaits func(ctx context.Context, places []LogPlace, u recovery.Urgency, dryRun bool) []recovery.Outcome
 }
 
 func (n *node) operator(alone error, heard func(int32) (time.Duration, bool)) *Operator {
-	return &Operator{Balancer: n.balancer, opts: &n.o, log: n.log, meta: n.meta, alone: alone, heartbeatAge: heard, open: n.openHere, slowness: n.slowness}
+	return &Operator{Balancer: n.balancer, opts: &n.o, log: n.log, meta: n.meta, alone: alone, heartbeatAge: heard, open: n.openHere, slowness: n.slowness, endWaits: n.endWaits}
 }
 
 // Promote makes a node that follows the metadata a voter, once it has caught up.

@@ -98,15 +98,12 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 		},
 		Addr: c.addr, Listeners: advertised,
 	}
-	c.comparison.unclean = !last.StoppedCleanly(c.meta.Image(), c.o.NodeID)
+	c.recoveries.agent.CleanStop = last.StoppedCleanly(c.meta.Image(), c.o.NodeID)
 	if err := NameLosses(&cmd, c.meta.Image(), c.dirs); err != nil {
 		return 0, err
 	}
 	done := c.waitingFor("the registration of this broker")
 	defer done()
-	if err := c.noteEligibility(ctx, &cmd); err != nil {
-		return 0, err
-	}
 	// checkProtocols may wait for a silent broker, and the controller fences this broker's previous process meanwhile.
 	if err := c.checkProtocols(ctx); err != nil {
 		return 0, err
@@ -131,7 +128,6 @@ func (c *clustered) Register(ctx context.Context, advertised []raft.Listener) (i
 	}
 	c.brokerEpoch = res.Value
 	c.meta.SetBrokerEpoch(res.Value)
-	c.comparison.responder.Registered(res.Value)
 	return res.Value, nil
 }
 
@@ -159,7 +155,7 @@ func missing(img *raft.Image, id int32, d *dirs.Dirs) []raft.TopicPartitions {
 	for _, t := range img.SortedTopics() {
 		lost := raft.TopicPartitions{TopicID: t.ID}
 		for i, p := range t.Partitions.All() {
-			if (slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)) && !d.Has(dirs.Key{Topic: t.ID, Partition: int32(i)}) {
+			if p.Eligible(id) && !d.Has(dirs.Key{Topic: t.ID, Partition: int32(i)}) {
 				lost.Partitions = append(lost.Partitions, int32(i))
 			}
 		}
@@ -171,9 +167,9 @@ func missing(img *raft.Image, id int32, d *dirs.Dirs) []raft.TopicPartitions {
 }
 
 // NoteCleanStop changes nothing if this process never registered, because the note of the last one still holds, or if the
-// home directory has failed. The next process must also know if a replica has not been compared since an unclean stop.
+// home directory has failed. The next process must also know if a replica has not been verified since an unclean stop.
 func (c *clustered) NoteCleanStop() error {
-	if c.session == nil || c.dirs.Home().Failed() != nil || c.comparison.unclean && c.o.Partitions().ElectableUncompared() {
+	if c.session == nil || c.dirs.Home().Failed() != nil || !c.recoveries.agent.CleanStop && c.o.Partitions().EligibleUnverified() {
 		return nil
 	}
 	return Registration{BrokerEpoch: c.brokerEpoch, CleanStop: true}.Write(disk.OS(), c.o.DataDir)

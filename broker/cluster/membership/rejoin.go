@@ -2,10 +2,11 @@ package membership
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
-	"millrace/broker/cluster/roles"
+	"millrace/broker/replica"
 	"millrace/broker/replica/replication"
 	"millrace/engine/dirs"
 	"millrace/raft"
@@ -24,7 +25,7 @@ func (c *clustered) Rejoining() int { return int(c.rejoining.Load()) }
 // watchRejoin counts the replicas that are not back in their ISRs, now and then in the background until there are none.
 // The partitions must follow an image with this process's registration, which removed the broker from every ISR.
 func (c *clustered) watchRejoin() {
-	if c.countRejoining() == 0 {
+	if c.countRejoining(nil) == 0 {
 		return
 	}
 	began := c.o.Now()
@@ -33,7 +34,7 @@ func (c *clustered) watchRejoin() {
 		defer done()
 		for wait := rejoinInterval; pause(ctx, wait) == nil; {
 			counting := c.o.Now()
-			if c.countRejoining() == 0 {
+			if c.countRejoining(c.waitingLeaders(ctx, counting.Sub(began))) == 0 {
 				c.log.Info("every replica that can catch up is back in its ISR", "took", c.o.Now().Sub(began).Round(time.Millisecond))
 				return
 			}
@@ -42,14 +43,24 @@ func (c *clustered) watchRejoin() {
 	})
 }
 
-// countRejoining updates and returns the result of Rejoining.
-func (c *clustered) countRejoining() int {
-	n := rejoining(c.meta.Image(), c.o.NodeID, func(topic raft.UUID, partition int32) bool {
-		return c.outOfService(topic, partition) || c.comparison.leaders.waits(LogPlace{topic, partition})
-	})
-	if c.rejoining.Store(int64(n)); n == 0 {
-		c.comparison.leaders.end()
+// waitingLeaders returns the health of the live nodes if the metadata does not show which leaders wait, and this broker has been
+// rejoining for some time.
+func (c *clustered) waitingLeaders(ctx context.Context, rejoining time.Duration) map[int32]health {
+	img := c.meta.Image()
+	if img.Level >= raft.RecoveryLevel || rejoining < rejoinIntervalMax {
+		return nil
 	}
+	return c.askHealth(ctx, slices.DeleteFunc(slices.Collect(maps.Keys(img.Brokers)), func(id int32) bool { return !img.Live(id) }))
+}
+
+// countRejoining updates and returns the result of Rejoining. No replica can catch up with a leader that waits.
+func (c *clustered) countRejoining(leaders map[int32]health) int {
+	img := c.meta.Image()
+	n := rejoining(img, c.o.NodeID, func(topic raft.UUID, partition int32) bool {
+		p := img.TopicByID(topic).Partition(partition)
+		return c.outOfService(topic, partition) || len(p.ISR) == 1 && leaders[p.Leader].Comparing != nil
+	})
+	c.rejoining.Store(int64(n))
 	return n
 }
 
@@ -61,7 +72,11 @@ func (c *clustered) outOfService(topic raft.UUID, partition int32) bool {
 	if dir != nil && (l == nil || dir.Full() || c.slowness.retreat.StaysOut(replication.Key{Topic: topic, Partition: partition})) {
 		return true
 	}
-	return l != nil && l.Quarantined() != "" || roles.Stopped(c.partitions(), dirs.Key{Topic: topic, Partition: partition})
+	var p *replica.Partition
+	if t := c.o.Partitions().TopicByID(topic); t != nil {
+		p = t.Partition(partition)
+	}
+	return l != nil && l.Quarantined() != "" || p != nil && p.Stopped()
 }
 
 // rejoining counts the replicas of a broker that are outside their ISR and can return to it. That excludes partitions

@@ -2,28 +2,12 @@ package membership
 
 import (
 	"testing"
-	"time"
 
-	"millrace/broker/cluster/compare"
 	"millrace/internal/testkit/testimage"
 	"millrace/raft"
 )
 
 var testTopic = raft.UUID{7}
-
-// A node must still catch up before it is ready if the comparison has ended at once.
-func TestOnlyALongComparisonCountsAsAWait(t *testing.T) {
-	var w waitingLeaders
-	both := []compare.Question{{Topic: testTopic, Partition: 0}, {Topic: testTopic, Partition: 1}}
-	w.note(both, time.Hour)
-	w.note(both, time.Hour+compareAgain)
-	w.note(both[:1], time.Hour+longComparison)
-	for partition, want := range []bool{true, false, false} {
-		if got := w.waits(LogPlace{testTopic, int32(partition)}); got != want {
-			t.Errorf("partition %d waits: %t, want %t", partition, got, want)
-		}
-	}
-}
 
 func TestRejoiningCountsOnlyReplicasThatCanReturn(t *testing.T) {
 	for _, c := range []struct {

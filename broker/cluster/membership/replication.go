@@ -14,7 +14,7 @@ import (
 // ReplicaOptions implements Member.
 func (c *clustered) ReplicaOptions(o *replica.Options) {
 	o.Lease, o.UncleanLease, o.Lag, o.Stopped = c.LeaseValid, c.uncleanLease, c.lag, c.partitionStopped
-	o.CutOff, o.StepDown, o.Compares = c.cutOff, c.stepDown, true
+	o.CutOff, o.StepDown, o.Recovers = c.cutOff, c.stepDown, true
 	o.ExpectsLease = func() bool { return ExpectsLease(c) }
 	o.Replicator = c.startReplication()
 }

@@ -36,6 +36,7 @@ func (s *standalone) Open(ctx context.Context, d *dirs.Dirs) (err error) {
 		return fmt.Errorf("metadata: %w", err)
 	}
 	s.openBalancer(nil)
+	s.openRecoveries()
 	if err := s.form(ctx); err != nil {
 		return err
 	}
@@ -76,9 +77,8 @@ func (s *standalone) Register(ctx context.Context, advertised []raft.Listener) (
 // Enter implements Member.
 func (s *standalone) Enter(ctx context.Context) error {
 	s.keepDirectories(ctx)
-	s.comparison.begin()
-	s.o.Go(s.compareElected)
-	s.awaitFirstComparison(ctx)
+	s.o.Go(s.keepRecovering)
+	s.awaitFirstRound(ctx)
 	return nil
 }
 

@@ -162,7 +162,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 		Status: c.sessionStatus, Patience: config.BrokerSessionTimeout(c.o.Config),
 	})
 	c.o.Go(c.keepISR)
-	c.o.Go(c.compareElected)
+	c.o.Go(c.keepRecovering)
 	c.o.Go(c.watchDisks)
 	c.o.Go(c.moveVotes)
 	done := c.waitingFor("the controller to unfence this broker")
@@ -177,7 +177,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 			if err := c.o.AwaitApplied(ctx, img.Index); err != nil {
 				return err
 			}
-			c.awaitFirstComparison(ctx)
+			c.awaitFirstRound(ctx)
 			c.watchRejoin()
 			warnOfSettings(c.log, c.o.File, img)
 			c.o.Go(c.logStanding)
@@ -233,8 +233,8 @@ func (c *clustered) logWait(line string) (done func()) {
 
 // serveCalls responds to the other nodes from now on.
 func (c *clustered) serveCalls() {
-	c.serveComparisons()
-	c.ServeLogEnds()
+	c.openRecoveries()
+	c.serveOlderCalls()
 	logSizesMethod.Serve(c.meta, c.o.serveLogSizes)
 	openMethod.Serve(c.meta, func(context.Context, transport.Identity, calls.None) ([]string, error) { return c.openHere(), nil })
 	protocolsMethod.Serve(c.meta, func(context.Context, transport.Identity, calls.None) (map[string]string, error) {

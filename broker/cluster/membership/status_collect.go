@@ -83,7 +83,7 @@ func (o *Operator) Status(ctx context.Context) (ClusterStatus, error) {
 	s.VotesMove, s.OpenTransactions = reports[s.Controller].MovesVotes, o.openTransactions(ctx, reports)
 	o.addMoves(ctx, &s)
 	s.Partitions = countPartitions(img, nodes)
-	countWaiting(&s.Partitions, nodes)
+	countWaiting(img, &s.Partitions, nodes)
 	s.Partitions.LeadersToMove = leadersToMove(img)
 	s.Partitions.BytesToCopy = o.bytesToCopy(ctx, img)
 	for id, n := range nodes {
@@ -151,7 +151,9 @@ func countPartitions(img *raft.Image, nodes map[int32]*NodeStatus) (s PartitionS
 			}
 			if p.Leader == raft.NoLeader {
 				s.Offline++
-				if len(s.Leaderless) < leaderlessMax {
+				if p.Recovery != nil {
+					s.Waiting++
+				} else if len(s.Leaderless) < leaderlessMax {
 					s.Leaderless = append(s.Leaderless, LeaderlessPartition{t.Name, int32(index), slices.Concat(p.ISR, p.ELR)})
 					if live := partialCopies(img, p); len(live) > 0 {
 						s.Partial = append(s.Partial, LeaderlessPartition{t.Name, int32(index), live})

@@ -10,13 +10,13 @@ import (
 // electionsMax bounds the elections of one command.
 const electionsMax = 200
 
-// Successors returns the command that elects other leaders for those unhealthy partitions that broker self leads. A partition is
+// Successors returns the command that elects other leaders for those unhealthy partitions for which broker self is elected. A partition is
 // left out unless another replica serves and has all committed records.
 func Successors(img *raft.Image, self int32, unhealthy []*replica.Partition) raft.ElectLeaders {
 	cmd := raft.ElectLeaders{ControllerEpoch: img.Controller.Epoch}
 	for _, p := range unhealthy {
 		rp := img.TopicByID(p.TopicID).Partition(p.Index)
-		if rp == nil || rp.Leader != self || len(cmd.Partitions) == electionsMax {
+		if rp == nil || rp.Elected() != self || len(cmd.Partitions) == electionsMax {
 			continue
 		}
 		others := slices.Concat(inOrder(rp, rp.ISR), inOrder(rp, rp.ELR))

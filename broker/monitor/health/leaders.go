@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,13 +106,32 @@ func comparisons(r *report) {
 		}
 		end := fmt.Sprintf("Start one of them%s; otherwise node %d goes on without them in %v",
 			orItsDirectory(r.ClusterStatus, w.First), n.ID, w.Left.Duration().Round(time.Second))
-		if w.Endless {
-			end = fmt.Sprintf("Node %d may lack committed records, so it waits until the node that has them is live. "+
-				"For a topic with write.caching, %s goes on without them", n.ID, uncleanElection(w.First))
+		switch {
+		case w.Cached > 0:
+			end = fmt.Sprintf("%d of them may have lost the records that write.caching had only in memory, and wait without a limit. Start the nodes in brackets%s. "+
+				"If they will not return, millrace cluster end-waits goes on without them, which may lose the acknowledged records of the last second before the crash",
+				w.Cached, orItsDirectory(r.ClusterStatus, w.First))
+		case w.Endless:
+			end = fmt.Sprintf("Node %d may lack acknowledged records, so it waits until the node that has them is live. Otherwise %s goes on, and loses them",
+				n.ID, uncleanElection(w.First))
 		}
-		r.add("%d partition(s) cannot be read or written until node %d has compared their logs with a node in brackets: %s. %s",
-			w.Count, n.ID, waitingList(w.First, w.Count), end)
+		r.add("%d partition(s) cannot be read or written until node %d has compared their logs with those of %s: %s. %s",
+			w.Count, n.ID, awaitedNodes(w.First), waitingList(w.First, w.Count), end)
 	}
+}
+
+// awaitedNodes names the nodes for which some partitions wait.
+func awaitedNodes(list []membership.LeaderlessPartition) string {
+	var ids []int32
+	for _, l := range list {
+		ids = append(ids, l.Nodes...)
+	}
+	slices.Sort(ids)
+	var names []string
+	for _, id := range slices.Compact(ids) {
+		names = append(names, fmt.Sprint("node ", id))
+	}
+	return cmp.Or(strings.Join(names, " and "), "the other replicas")
 }
 
 // stoppedReplicas reports the replicas that have stopped themselves, each with its reason.

@@ -3,6 +3,7 @@ package testcalls
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 
 	"millrace/internal/testkit/must"
@@ -11,17 +12,18 @@ import (
 
 // Method checks those messages of a call that are in gob or JSON. Every recorded field must arrive with its value, and must be sent on
 // with it. Q and A may have further fields.
-func Method[Q, A any](t testing.TB, m calls.Method[Q, A]) {
+// ignored names the fields that this version neither reads nor sets, because the previous release takes their zero value safely.
+func Method[Q, A any](t testing.TB, m calls.Method[Q, A], ignored ...string) {
 	t.Helper()
-	named[Q](t, m.Number, "request", m.Request)
-	named[A](t, m.Number, "response", m.Response)
+	named[Q](t, m.Number, "request", m.Request, ignored)
+	named[A](t, m.Number, "response", m.Response, ignored)
 }
 
 func decoder[T any](e calls.Encoding) func([]byte) (T, error) {
 	return func(body []byte) (T, error) { return calls.Decode[T](e, body) }
 }
 
-func named[T any](t testing.TB, method uint16, name string, e calls.Encoding) {
+func named[T any](t testing.TB, method uint16, name string, e calls.Encoding, ignored []string) {
 	t.Helper()
 	if e != calls.Gob && e != calls.JSON {
 		return
@@ -32,6 +34,9 @@ func named[T any](t testing.TB, method uint16, name string, e calls.Encoding) {
 		return record{body: must.Get(encode(v)), fields: fields(v)}
 	}
 	for _, r := range records(t, method, name, today) {
+		r.fields = slices.DeleteFunc(r.fields, func(field string) bool {
+			return slices.ContainsFunc(ignored, func(name string) bool { return strings.Contains(field, "."+name+" = ") })
+		})
 		if v, ok := decoded(t, r, decode); ok {
 			decoded(t, record{r.path + ", encoded again", must.Get(encode(v)), r.fields}, decode)
 		}

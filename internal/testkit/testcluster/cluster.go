@@ -168,7 +168,6 @@ func (f *Cluster) Broker(id int32) *Broker { return f.Nodes[id].Broker }
 type ClusteredMember interface {
 	AnnounceStop()
 	Released() bool
-	ServeLogEnds()
 }
 
 // Member returns a node's part in the cluster.

@@ -32,6 +32,8 @@ type Cluster interface {
 	// Finalize raises the metadata level; 0 means the highest that all nodes support. Level returns the one in force.
 	Finalize(ctx context.Context, level int) error
 	Level() int
+	// EndCachingWaits lets the partitions go on that wait for a node which may have more of their cached records, and returns them.
+	EndCachingWaits(ctx context.Context, dryRun bool) ([]membership.EndedWait, error)
 	// DisconnectUser ends the connections of a user on every node.
 	DisconnectUser(ctx context.Context, user string) error
 }
@@ -72,6 +74,10 @@ type (
 	// FinalizeRequest is the body of /cluster/finalize; level 0 means the highest that all nodes support.
 	FinalizeRequest struct {
 		Level int `json:"level"`
+	}
+	// EndWaitsRequest is the body of /cluster/end-waits.
+	EndWaitsRequest struct {
+		DryRun bool `json:"dry_run"`
 	}
 	// UserRequest is the body of /cluster/disconnect.
 	UserRequest struct {
@@ -142,6 +148,13 @@ func (s *Server) routeCluster(mux *http.ServeMux) {
 			return nil, err
 		}
 		return nil, c.DisconnectUser(ctx, r.User)
+	})
+	post("end-waits", func(ctx context.Context, c Cluster, body io.Reader) (any, error) {
+		var r EndWaitsRequest
+		if err := read(body, &r, nil); err != nil {
+			return nil, err
+		}
+		return c.EndCachingWaits(ctx, r.DryRun)
 	})
 	post("finalize", func(ctx context.Context, c Cluster, body io.Reader) (any, error) {
 		var r FinalizeRequest

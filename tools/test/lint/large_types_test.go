@@ -21,7 +21,6 @@ const fieldLimit = 40
 var largeTypes = map[string]int{
 	"broker.Broker":             64,
 	"broker/mirror/copier.part": 60,
-	"broker/replica.Partition":  42,
 	"broker/replica.Set":        44,
 	"engine.Engine":             47,
 	"engine.Log":                52,

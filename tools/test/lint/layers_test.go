@@ -27,7 +27,7 @@ var layers = map[string][]string{
 	"broker/api/producerid":    {"broker/request", "broker/request/view", "raft"},
 	"broker/cluster/certwatch": {"broker/security/certs", "broker/cluster/membership"},
 	"broker/api/listener":      {"broker/request/audit", "broker/security/auth", "broker/security/certs", "broker/cluster/certwatch", "broker/config", "broker/api/delegation", "broker/request", "netpoll", "raft"},
-	"broker/api/adminapi":      {"broker/security/acl", "broker/request/audit", "broker/security/auth", "broker/cluster/balance", "broker/monitor/clients", "broker/config", "broker/cluster/membership", "broker/monitor/producers", "broker/security/quota", "broker/request", "broker/request/topicname", "broker/request/view", "engine/dirs", "raft"},
+	"broker/api/adminapi":      {"broker/security/acl", "broker/request/audit", "broker/security/auth", "broker/cluster/balance", "broker/monitor/clients", "broker/config", "broker/cluster/membership", "broker/monitor/producers", "broker/security/quota", "broker/protocol/tagged", "broker/request", "broker/request/topicname", "broker/request/view", "engine/dirs", "raft"},
 	"broker/api/delegation":    {"broker/security/acl", "broker/security/auth", "broker/config", "broker/request", "broker/request/view", "raft"},
 	"broker/api/partitionapi":  {"broker/security/acl", "broker/config", "broker/replica", "broker/request", "broker/request/topicname", "broker/request/view", "engine", "raft"},
 	"broker/api/logdirs":       {"broker/replica", "broker/request", "engine", "raft"},
@@ -41,7 +41,7 @@ var layers = map[string][]string{
 	"broker/api/inflight":      {"engine/batch"},
 	"broker/cluster/livekeys":  {"engine/batch"},
 	"broker/replica/admission": {"engine"},
-	"broker/cluster/compare":   {"broker/replica", "engine", "raft"},
+	"broker/cluster/recovery":  {"broker/replica", "engine", "raft"},
 	"broker/cluster/handover":  {"broker/replica", "engine/dirs", "raft"},
 	"broker/cluster/quorum":    {"raft"},
 	"broker/cluster/slowparts": {"broker/cluster/pace", "broker/replica", "engine"},
@@ -58,7 +58,7 @@ var layers = map[string][]string{
 	"broker/cluster/copyrate":  {"broker/config", "raft"},
 	"broker/cluster/inventory": {"broker/replica", "engine/dirs", "raft"},
 	// What makes a broker a node of its cluster.
-	"broker/cluster/membership": {"broker/replica/admission", "broker/cluster/balance", "broker/cluster/copyrate", "broker/config", "broker/cluster/compare", "broker/cluster/handover", "broker/cluster/quorum", "broker/cluster/retreat", "broker/cluster/roles", "broker/cluster/slowparts", "broker/cluster/pace", "broker/replica", "broker/replica/replication", "engine", "raft"},
+	"broker/cluster/membership": {"broker/replica/admission", "broker/cluster/balance", "broker/cluster/copyrate", "broker/config", "broker/cluster/recovery", "broker/cluster/handover", "broker/cluster/quorum", "broker/cluster/retreat", "broker/cluster/roles", "broker/cluster/slowparts", "broker/cluster/pace", "broker/replica", "broker/replica/replication", "engine", "raft"},
 	"broker/cluster/balance":    {"broker/config", "broker/cluster/copyrate", "broker/cluster/inventory", "broker/replica", "engine/dirs", "raft"},
 	"broker/protocol/errcode":   {},
 	// What operators are shown: the lag of groups, problems in words, and the state of the whole cluster.

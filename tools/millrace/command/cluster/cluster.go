@@ -23,7 +23,7 @@ func NewCommand() *cobra.Command {
 	c := new(clusterClient).register(cmd)
 	cmd.AddCommand(newClusterStatus(c), newClusterAdd(c), newClusterRemove(c), newClusterDrain(c), newClusterBalance(c),
 		newClusterDisks(c), newClusterReplicas(c), newClusterMoves(c), newClusterPause(c), newClusterMaintenance(c),
-		newClusterSetRF(c), newClusterVerify(c), newClusterFinalize(c), newClusterRecover(c))
+		newClusterSetRF(c), newClusterVerify(c), newClusterFinalize(c), newClusterRecover(c), newClusterEndWaits(c))
 	return cmd
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/protocol/tagged"
+	"millrace/internal/logging"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/command/connect"
 	"millrace/tools/millrace/command/selection"
@@ -50,7 +53,7 @@ That column needs the permission DescribeConfigs. millrace config describe topic
 				if permitted.OnCluster(ctx, client, kmsg.ACLOperationDescribe) {
 					sizes, _ = admin.DescribeAllLogDirs(ctx, set)
 				}
-				elr := eligibleReplicas(ctx, client, topics)
+				elr := eligibleReplicas(ctx, client, topics, cmd.ErrOrStderr())
 				promises := promise.OfTopics(ctx, client, topics...)
 				t := cli.NewTable("TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "OFFLINE", "START", "END", "BYTES", "PROMISE")
 				err = connect.Each(topics, func(topic string) error {
@@ -111,9 +114,16 @@ func (e eligible) of(topic string, partition int32) any {
 	return e[topic][partition]
 }
 
-// eligibleReplicas asks for the ELR of topics. Brokers before KIP-966 do not know the question.
-func eligibleReplicas(ctx context.Context, client *kgo.Client, topics []string) eligible {
+// eligibleReplicas asks for the ELR of topics. Brokers before KIP-966 do not know the question. It notes the partitions that
+// wait for other nodes after a crash.
+func eligibleReplicas(ctx context.Context, client *kgo.Client, topics []string, notes io.Writer) eligible {
 	found := eligible{}
+	var waiting logging.Names
+	defer func() {
+		if waiting.Len() > 0 {
+			fmt.Fprintf(notes, "these partitions have no leader after a crash, and wait for the nodes in brackets (millrace cluster status says more): %s\n", &waiting)
+		}
+	}()
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	for _, name := range topics {
 		topic := kmsg.NewDescribeTopicPartitionsRequestTopic()
@@ -135,6 +145,9 @@ func eligibleReplicas(ctx context.Context, client *kgo.Client, topics []string) 
 			}
 			for _, p := range t.Partitions {
 				found[*t.Topic][p.Partition] = append([]int32{}, p.EligibleLeaderReplicas...)
+				if nodes := tagged.Awaited(&p); len(nodes) > 0 {
+					waiting.Add(func() string { return fmt.Sprintf("%s:%d %v", *t.Topic, p.Partition, nodes) })
+				}
 			}
 		}
 		next := resp.NextCursor

@@ -207,7 +207,7 @@ are LOST, even if they were acknowledged. Restart one of those replicas instead 
 partition again may lack nearly all records; "millrace cluster status" names such replicas.
 
 After a crash of all its in-sync replicas, a partition with write.caching waits until all of them are back. --unclean ends
-that wait, too.`,
+that wait, too. "millrace cluster end-waits" ends only such waits, in all topics.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			how, what := kadm.ElectPreferredReplica, "all topics"
 			if unclean {

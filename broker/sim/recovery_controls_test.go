@@ -22,18 +22,10 @@ func TestSimulationNoticesAnUncomparedLeader(t *testing.T) {
 	t.Fatal("nothing was noticed")
 }
 
-// TestSimulationNoticesAHandOverThatDropsAWitness: an election from the ELR replaces the ISR.
-func TestSimulationNoticesAHandOverThatDropsAWitness(t *testing.T) {
-	disabledrules.Disable(t, &disabledrules.HandOverUnadmitted)
-	if fault := lostSuccessor().fault; !strings.Contains(fault, "waits for the third one") {
-		t.Errorf("nothing was noticed: %q", fault)
-	}
-}
-
 // TestSimulationNoticesALostDeletion: deleted records return if only the ends of the logs are compared.
 func TestSimulationNoticesALostDeletion(t *testing.T) {
 	disabledrules.Disable(t, &disabledrules.CompareEndsOnly)
-	if fault := lostDeletion().fault; !strings.Contains(fault, "was deleted") {
+	if fault := lostDeletion(raft.MaxLevel).fault; !strings.Contains(fault, "was deleted") {
 		t.Errorf("nothing was noticed: %q", fault)
 	}
 }

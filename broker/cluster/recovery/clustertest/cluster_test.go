@@ -1,4 +1,4 @@
-// Package clustertest tests package compare in running brokers. Beside that package's internal tests, the whole broker would be compiled again.
+// Package clustertest tests package recovery in running brokers. Beside that package's internal tests, the whole broker would be compiled again.
 package clustertest
 
 import (

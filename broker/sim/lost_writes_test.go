@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/cluster/compare"
 	"millrace/broker/replica"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
@@ -49,10 +48,10 @@ func TestLostWritesOfOneNodeRestoreNothing(t *testing.T) {
 
 // afterLostWrites runs a story of a partition with the replicas 4, 5 and 6. It crashes all three, and takes the commits of node 4 away
 // that were made during lost. It calls elected when that node is elected.
-func afterLostWrites(minISR int, lost, elected func(w *world, p *partLedger)) outcome {
+func afterLostWrites(level uint16, minISR int, lost, elected func(w *world, p *partLedger)) outcome {
 	w := newWorld(1, testseed.Replaying())
 	w.plan = plan{
-		nodes: 6, lag: replica.Lag{Time: time.Minute}, controller: w.plan.controller, recordBytes: 20, compares: true, heals: true, faults: []fault{lostWrites},
+		nodes: 6, lag: replica.Lag{Time: time.Minute}, controller: w.plan.controller, recordBytes: 20, compares: true, heals: true, faults: []fault{lostWrites}, level: level,
 		topics: []*topicPlan{{name: "t", partitions: 1, rf: 3, minISR: minISR, replicas: []int32{4, 5, 6}}},
 	}
 	return w.try(func() {
@@ -77,7 +76,7 @@ func afterLostWrites(minISR int, lost, elected func(w *world, p *partLedger)) ou
 		w.ledger.taint(short)
 		w.await("the fencing of all replicas", func() bool { return w.ledger.image(p).Leader == raft.NoLeader })
 		short.start()
-		w.await("the election of the short log", func() bool { return w.ledger.image(p).Leader == short.id && short.replica(p) != nil })
+		w.await("the election of the short log", func() bool { return w.ledger.image(p).Elected() == short.id && short.replica(p) != nil })
 		w.stopProducers(false)
 		elected(w, p)
 		w.heal()
@@ -85,8 +84,8 @@ func afterLostWrites(minISR int, lost, elected func(w *world, p *partLedger)) ou
 }
 
 // lostDeletion lets the elected replica lose a deletion that the others have, and nothing else.
-func lostDeletion() outcome {
-	return afterLostWrites(2, func(w *world, p *partLedger) {
+func lostDeletion(level uint16) outcome {
+	return afterLostWrites(level, 2, func(w *world, p *partLedger) {
 		n := w.node(4)
 		w.ledger.forget(p, 2)
 		n.run(n.inc, func() { n.deleteBefore(p, n.replica(p), 2) })
@@ -108,47 +107,51 @@ func addRecord(w *world, p *partLedger) {
 }
 
 // lostSuccessor lets the elected replica give way to a longer log, whose node dies at once and returns. The third replica stays away.
-func lostSuccessor() outcome {
-	return afterLostWrites(2, addRecord, func(w *world, p *partLedger) {
+func lostSuccessor(level uint16) outcome {
+	return afterLostWrites(level, 2, addRecord, func(w *world, p *partLedger) {
 		next, since := w.node(5), p.end
 		next.start()
-		w.await("the hand-over", func() bool { return w.ledger.image(p).Leader == next.id })
+		w.await("the hand-over", func() bool { return w.ledger.image(p).Elected() == next.id })
 		next.crash(false)
 		w.node(4).crash(false)
 		w.pass(100 * ms)
 		next.start()
 		w.node(4).start()
-		if w.stats.yielded == 0 || !w.until(backWithin, func() bool { return p.end > since+10 }) {
-			w.fail("%d replicas gave way, and the partition waits for the third one: %s", w.stats.yielded, w.describe())
+		if !w.until(backWithin, func() bool { return p.end > since+10 }) {
+			w.fail("the partition waits for the third replica: %s", w.describe())
 		}
 	})
 }
 
 // replacedWitness lets a reassignment take the replica of a witness away and give it back, before the elected replica has heard of its records.
-func replacedWitness() outcome {
-	return afterLostWrites(1, addRecord, func(w *world, p *partLedger) {
+func replacedWitness(level uint16) outcome {
+	return afterLostWrites(level, 1, addRecord, func(w *world, p *partLedger) {
 		short, witness := w.node(4), w.node(6)
 		w.cut(short, []*node{witness}, true, true)
 		witness.start()
 		w.await("the witness", func() bool { return w.log.Head().Live(witness.id) && witness.replica(p) != nil })
 		w.log.Commit(raft.ReassignPartitions{Partitions: []raft.Reassignment{{TopicID: p.topicID, PartitionEpoch: -1, Replicas: []int32{4, 5}}}})
-		w.await("the removal of its replica", func() bool { return witness.replica(p) == nil })
+		if removed := w.until(5*time.Second, func() bool { return witness.replica(p) == nil }); removed != (level < raft.RecoveryLevel) {
+			w.fail("the replica of the witness is removed: %t", removed)
+		}
 		w.log.Commit(raft.ReassignPartitions{Partitions: []raft.Reassignment{{TopicID: p.topicID, PartitionEpoch: -1, Replicas: []int32{4, 5, 6}}}})
 		w.await("its new replica", func() bool { return witness.replica(p) != nil })
 		w.net.mend()
-		if w.until(10*time.Second, func() bool { return short.leads(p) }) {
+		if w.until(10*time.Second, func() bool { return short.leads(p) }) && level < raft.RecoveryLevel {
 			w.fail("the short log leads, although no replica with the records has responded")
 		}
 	})
 }
 
 func TestStoriesOfLostWrites(t *testing.T) {
-	for name, tell := range map[string]func() outcome{
+	for name, tell := range map[string]func(uint16) outcome{
 		"a deletion is lost": lostDeletion, "the successor dies": lostSuccessor, "the witness gets a new replica": replacedWitness,
 	} {
-		o := tell()
-		if printIfReplaying(o); o.fault != "" {
-			t.Errorf("%s: %s", name, o.fault)
+		for _, level := range []uint16{raft.RecoveryLevel - 1, raft.MaxLevel} {
+			o := tell(level)
+			if printIfReplaying(o); o.fault != "" {
+				t.Errorf("%s, at level %d: %s", name, level, o.fault)
+			}
 		}
 	}
 }
@@ -201,103 +204,4 @@ func (w *world) mayLoseWrites(n *node) bool {
 func inLastCommits(d *simdisk.Disk, name string) bool {
 	tail, err := waltail.Open(d, dataDir+"/shard-000")
 	return err == nil && tail.Path() == name
-}
-
-// comparison is what a process has of package compare: see comparison.go of package membership.
-type comparison struct {
-	responder compare.Responder
-	comparer  *compare.Comparer // nil until the process serves
-	began     time.Duration
-	unclean   bool
-	busy      bool // a round is under way, or due
-}
-
-func (n *node) newComparison() *comparison {
-	c := &comparison{began: n.w.now}
-	c.responder.NodeID = n.id
-	c.responder.Replica = func(topic raft.UUID, partition int32) compare.Replica {
-		return compare.Find(n.store, n.set, topic, partition)
-	}
-	return c
-}
-
-// registering is what a process notes before its registration. It has the newest image.
-func (c *comparison) registering(n *node, img *raft.Image, cmd *raft.RegisterBrokerV2, clean bool) {
-	c.unclean = !clean
-	c.responder.Registering(img, n.w.now, cmd)
-}
-
-// beginComparing makes the Comparer. Where disks lose writes, it waits as long as the trouble keeps the other nodes away.
-func (n *node) beginComparing() {
-	o := compare.Options{NodeID: n.id, Partitions: n.set, Began: n.comparison.began, CleanStop: !n.comparison.unclean}
-	switch {
-	case slices.Contains(n.w.plan.faults, decay) || slices.Contains(n.w.plan.faults, lostWrites):
-		o.Patience = time.Hour
-	case n.w.plan.outage:
-		o.Patience = compare.Patience
-	default:
-		o.Patience = 3 * time.Second
-	}
-	n.comparison.comparer = compare.New(o)
-}
-
-// lookForElected begins a round if a replica was elected.
-func (n *node) lookForElected() {
-	if c := n.comparison; c.comparer != nil && !c.busy {
-		select {
-		case <-n.set.UncomparedPoke():
-			c.busy = true
-			n.after(0, n.compareElected)
-		default:
-		}
-	}
-}
-
-// compareElected is one round, and begins the next.
-func (n *node) compareElected() {
-	c, inc := n.comparison, n.inc
-	round := c.comparer.Begin(n.w.now)
-	if c.busy = round != nil; !c.busy {
-		return
-	}
-	missing, over := len(round.Questions), false
-	finish := func() {
-		if over {
-			return
-		}
-		over = true
-		out, err := c.comparer.Finish(round, n.w.now)
-		n.failed("comparison", err)
-		for _, y := range out.Yielding {
-			n.w.tracef("node %d has %s-%d to %d, and yields to node %d, which has it to %d", n.id, y.Partition.Topic, y.Partition.Index, y.OwnEnd, y.To, y.End)
-			n.w.stats.yielded++
-		}
-		for _, loss := range out.Losses {
-			n.w.ledger.acceptsLoss(n, loss)
-		}
-		for _, cmd := range out.Commands {
-			n.propose(cmd, func(raft.Result, error) {})
-		}
-		n.after(50*ms, n.compareElected)
-	}
-	for _, id := range round.Brokers() {
-		o := n.w.node(id)
-		n.w.net.send(n, o, func() {
-			resp := o.comparison.responder.Respond(round.Questions[id], n.w.now)
-			n.w.net.send(o, n, func() {
-				if n.inc != inc || over {
-					return
-				}
-				if round.Add(id, resp); missing == 1 {
-					finish()
-				} else if missing--; round.Ready() {
-					n.after(100*ms, finish)
-				}
-			})
-		})
-	}
-	if round.Ready() {
-		n.after(100*ms, finish)
-	}
-	n.after(time.Second, finish)
 }

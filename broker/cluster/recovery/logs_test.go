@@ -1,4 +1,4 @@
-package compare
+package recovery
 
 import (
 	"testing"
@@ -22,8 +22,8 @@ func (h history) ends(e int32) (int32, int64) {
 	return c.EndOffsetFor(e, h.end)
 }
 
-func (h history) log() Log {
-	l := Log{Intact: true, Epoch: -1, Start: h.start, HighWatermark: h.hw, End: h.end}
+func (h history) log() *Log {
+	l := &Log{Intact: true, Epoch: -1, Start: h.start, HighWatermark: h.hw, End: h.end}
 	if len(h.epochs) > 0 {
 		l.Epoch = int32(h.epochs[len(h.epochs)-2])
 	}
@@ -63,9 +63,12 @@ func TestWhichLogExceedsTheElectedOne(t *testing.T) {
 	} {
 		own, other := c.own.log(), c.other.log()
 		other.SharedEpoch, other.SharedEnd = c.other.ends(own.Epoch)
-		meta := &raft.Partition{LeaderEpoch: 5, UncleanEpoch: c.unclean}
 		for witness, want := range map[bool]bool{true: c.witness, false: c.anyone} {
-			if more, committed := other.exceeds(own, c.own.ends, standingOf(other, meta, witness)); more != want || committed != (want && c.committed) {
+			meta := &raft.Partition{Replicas: []int32{1, 2}, LeaderEpoch: 5, UncleanEpoch: c.unclean}
+			if witness {
+				meta.ELR = meta.Replicas
+			}
+			if more, committed := (&Case{Partition: meta, Logs: []*Log{own, other}, EpochEnds: c.own.ends}).exceeds(2, 1); more != want || committed != (want && c.committed) {
 				t.Errorf("%s, witness %t: more %t, committed %t", c.name, witness, more, committed)
 			}
 		}

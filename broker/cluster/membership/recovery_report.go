@@ -1,0 +1,140 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+
+	"millrace/broker/cluster/recovery"
+	"millrace/internal/logging"
+	"millrace/raft"
+)
+
+// logVerdicts logs the verdicts after which a partition has another leader than its candidate, or may lack records.
+func (n *node) logVerdicts(out []recovery.Outcome) {
+	var passed, unwitnessed, lost, unclean logging.Names
+	for _, o := range out {
+		name := func() string {
+			text := fmt.Sprintf("%s-%d (from offset %d on broker %d", o.Topic, o.Partition, o.End, o.Broker)
+			if len(o.Nodes) > 0 {
+				text += fmt.Sprintf(", without %v", o.Nodes)
+			}
+			return text + ")"
+		}
+		switch {
+		case o.Action == raft.AcceptLoss:
+			lost.Add(name)
+		case o.Action == raft.ElectUncleanly:
+			unclean.Add(name)
+		case o.Action == raft.ElectAnother:
+			passed.Add(name)
+		}
+		if (o.Action == raft.Lead || o.Action == raft.ElectAnother) && len(o.Nodes) > 0 && !n.recoveries.agent.CleanStop {
+			unwitnessed.Add(name)
+		}
+	}
+	if lost.Len() > 0 {
+		n.log.Warn("all in-sync replicas of partitions with write.caching have crashed or are given up: these go on with the longest log, and lose any records that were only in memory",
+			"partitions", lost.String())
+	}
+	if unclean.Len() > 0 {
+		n.log.Warn("UNCLEAN election after a crash: partitions go on without replicas that may have more acknowledged records", "partitions", unclean.String())
+	}
+	if passed.Len() > 0 {
+		n.log.Info("other replicas have records that this broker lacks, and get the lead", "partitions", passed.String())
+	}
+	if unwitnessed.Len() > 0 {
+		n.log.Warn("no other replica that could have all records has returned in time: this broker leads with its own records, and any that its disk has lost in the crash are given up",
+			"partitions", unwitnessed.String())
+	}
+}
+
+// noteWaits keeps the waits of a round for the status, and logs them now and then.
+func (n *node) noteWaits(out []recovery.Outcome) {
+	var w *ComparisonWait
+	var names logging.Names
+	for _, o := range out {
+		if o.Action.Waits() {
+			w = w.with(LeaderlessPartition{o.Topic, o.Partition, o.Nodes}, o.Action)
+			w.Left = max(w.Left, Milliseconds(o.Left.Milliseconds()))
+			names.Add(func() string { return fmt.Sprintf("%s-%d %v", o.Topic, o.Partition, o.Nodes) })
+		}
+	}
+	if waited := n.recoveries.waiting.Swap(w) != nil; waited && w != nil && n.recoveries.lines.Allow(n.o.Now()) {
+		n.log.Info("elected replicas wait for the brokers in brackets, whose disks may have more of their records", "partitions", names.String(), "count", w.Count)
+	}
+}
+
+// with adds a partition to w, which may be nil.
+func (w *ComparisonWait) with(p LeaderlessPartition, wait raft.Action) *ComparisonWait {
+	if w == nil {
+		w = new(ComparisonWait)
+	}
+	if w.Count++; len(w.First) < leaderlessMax {
+		w.First = append(w.First, p)
+	}
+	if w.Endless = w.Endless || wait != raft.WaitForWitness; wait == raft.WaitForCached {
+		w.Cached++
+	}
+	return w
+}
+
+// countWaiting counts the partitions that wait for other nodes as having no leader. From raft.RecoveryLevel on the metadata shows them,
+// and only the time that is left comes from the candidates' nodes.
+func countWaiting(img *raft.Image, s *PartitionSummary, nodes map[int32]*NodeStatus) {
+	if img.Level < raft.RecoveryLevel {
+		for _, n := range nodes {
+			if n.Comparing != nil {
+				waiting := min(n.Comparing.Count, n.Leads) // the node's report may be older than the metadata
+				n.Leads, s.Offline, s.Waiting = n.Leads-waiting, s.Offline+waiting, s.Waiting+waiting
+			}
+		}
+		return
+	}
+	waits := map[int32]*ComparisonWait{}
+	for _, t := range img.SortedTopics() {
+		for i, p := range t.Partitions.All() {
+			if r := p.Recovery; r != nil {
+				waits[r.Candidate] = waits[r.Candidate].with(LeaderlessPartition{t.Name, int32(i), r.Awaited}, r.Wait)
+			}
+		}
+	}
+	for id, n := range nodes {
+		if w := waits[id]; w != nil && n.Comparing != nil {
+			w.Left = n.Comparing.Left
+		}
+		n.Comparing = waits[id]
+	}
+}
+
+// EndedWait is a partition that goes on without some of its replicas.
+type EndedWait struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// Leader is the node with the longest log, and End the offset from which the partition goes on.
+	Leader  int32   `json:"leader"`
+	End     int64   `json:"end"`
+	Without []int32 `json:"without"`
+}
+
+// EndCachingWaits lets all partitions go on that wait for a node because it may have cached records which the other replicas have lost.
+// It returns them. With dryRun it changes nothing.
+func (o *Operator) EndCachingWaits(ctx context.Context, dryRun bool) ([]EndedWait, error) {
+	if o.alone != nil {
+		return nil, o.alone
+	}
+	img, err := o.meta.Latest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var places []LogPlace
+	for _, t := range img.SortedTopics() {
+		for i := range t.Partitions.Len() {
+			places = append(places, LogPlace{t.ID, int32(i)})
+		}
+	}
+	ended := []EndedWait{}
+	for _, v := range o.endWaits(ctx, places, recovery.CommandedForCaching, dryRun) {
+		ended = append(ended, EndedWait{v.Topic, v.Partition, v.Broker, v.End, v.Nodes})
+	}
+	return ended, ctx.Err()
+}

@@ -1,0 +1,95 @@
+package recovery
+
+import (
+	"maps"
+	"slices"
+
+	"millrace/broker/replica"
+	"millrace/engine/dirs"
+	"millrace/internal/disabledrules"
+	"millrace/raft"
+)
+
+// Survey collects the logs of some partitions, with one exchange for each broker.
+type Survey struct {
+	// Questions has the questions for each broker.
+	Questions map[int32][]Question
+
+	img     *raft.Image
+	entries []*entry
+	asked   map[int32][]*entry // parallel to Questions
+	pending map[int32]bool     // live brokers that have neither responded nor failed
+}
+
+// entry is one partition in a survey.
+type entry struct {
+	Case
+	key       dirs.Key
+	candidate *replica.Partition // nil unless the partition's elected replica asks
+}
+
+func newSurvey(img *raft.Image) *Survey {
+	return &Survey{Questions: map[int32][]Question{}, img: img, asked: map[int32][]*entry{}, pending: map[int32]bool{}}
+}
+
+// include adds a partition of the survey's image.
+func (s *Survey) include(k dirs.Key, u Urgency) *entry {
+	p := s.img.TopicByID(k.Topic).Partition(k.Partition)
+	e := &entry{Case: Case{Image: s.img, Partition: p, Logs: make([]*Log, len(p.Replicas)), Urgency: u}, key: k}
+	s.entries = append(s.entries, e)
+	return e
+}
+
+// ask adds a question to a replica. own is the candidate's log.
+func (s *Survey) ask(broker int32, e *entry, own *Log) {
+	s.Questions[broker] = append(s.Questions[broker], Question{e.key.Topic, e.key.Partition, own.Epoch, own.End, true})
+	if s.asked[broker] = append(s.asked[broker], e); s.img.Live(broker) {
+		s.pending[broker] = true
+	}
+}
+
+// Brokers returns the keys of Questions in ascending order.
+func (s *Survey) Brokers() []int32 { return slices.Sorted(maps.Keys(s.Questions)) }
+
+// Add takes a broker's response to all its questions. A response of another length, such as the zero value, means that the call has failed.
+//
+// A replica whose disk is offline has not responded, because that disk may return with its records, like a node.
+func (s *Survey) Add(broker int32, resp Response) {
+	delete(s.pending, broker)
+	known := s.img.Broker(broker)
+	if len(resp.Logs) != len(s.asked[broker]) || known == nil {
+		return
+	}
+	for i, e := range s.asked[broker] {
+		l := &resp.Logs[i]
+		if l.starting = resp.BrokerEpoch != known.Epoch; l.starting && e.candidate == nil {
+			continue
+		}
+		if offline := l.Offline || !l.Intact && slices.Contains(e.Partition.Offline, broker); !offline || disabledrules.OfflineNotAwaited {
+			e.Logs[slices.Index(e.Partition.Replicas, broker)] = l
+		}
+	}
+}
+
+// Ready reports whether the survey should end after a short grace: no partition needs a further response, or only fenced brokers are
+// left and can be asked again. A machine without power never responds, and must not delay the partitions that do not need it.
+func (s *Survey) Ready() bool {
+	return !slices.ContainsFunc(s.entries, func(e *entry) bool {
+		if e.candidate == nil {
+			return len(s.pending) > 0
+		}
+		patient := e.Case
+		patient.Urgency = InTime
+		return (e.Urgency > InTime || len(s.pending) > 0) && Decide(&patient).Action.Waits()
+	})
+}
+
+// complete reports whether every replica that was asked has described its log.
+func (s *Survey) complete() bool {
+	for broker, entries := range s.asked {
+		if !slices.ContainsFunc(entries, func(e *entry) bool { return e.log(broker) != nil }) {
+			return false
+		}
+	}
+	return true
+}
