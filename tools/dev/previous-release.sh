@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Prints the path of the previous release's binary. It is built once from this clone's history, and kept outside of the tree.
-# With the argument "older" it prints the path of the release before that one, beside which a node must refuse to start.
+# With the argument "older" it prints the path of the newest release beside which a node must refuse to start.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 commit=4466e14b # 0.9.0
-[ "${1:-}" != older ] || commit=35880ee8 # 0.8.0
+[ "${1:-}" != older ] || commit=c3e342c8 # 0.7.0
 
 binary=${XDG_CACHE_HOME:-$HOME/.cache}/millrace-dist/$commit-$(go env GOARCH)
 if [ ! -x "$binary" ]; then
