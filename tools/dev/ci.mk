@@ -11,7 +11,7 @@ CHECK_BUILDS := race-build chart-build
 
 # The tests of these packages keep a core busy. $(APART) PACKAGES COMMAND runs them before the other packages, whose brokers
 # have real timeouts.
-SIMULATIONS := ./broker/sim ./engine ./broker/coordinator/group ./broker/replica/replication ./raft/logdb
+SIMULATIONS := ./broker/sim ./broker/cluster/recovery/model ./engine ./broker/coordinator/group ./broker/replica/replication ./raft/logdb
 APART       := $(STATIC) GO='$(GO)' tools/dev/apart.sh '$(SIMULATIONS)'
 
 # The tests that drive whole brokers.

@@ -1,12 +1,12 @@
 # The steps of make nightly and make release-check. The Makefile includes this file after ci.mk.
 
 .PHONY: ordinary-days arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test
-.PHONY: idempotence damage-test sim nightly-seeds nightly-fuzz grids fuzz chaos-clients chaos chaos-cluster chaos-damage
+.PHONY: model idempotence damage-test sim nightly-seeds nightly-fuzz grids fuzz chaos-clients chaos chaos-cluster chaos-damage
 .PHONY: chaos-bulk chaos-slow many-cores-full vm-test vm-full race-full kafka-tests kafka-full effects vuln
 
 ##@ Steps of a release
 
-RELEASE_STEPS := perf-gate ordinary-days dist arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test sim nightly chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
+RELEASE_STEPS := perf-gate ordinary-days dist arm64-build dist-test servers-test chart-test kube-test incidents authorizer slow-clients migration upgrade-test idempotence damage-test model sim nightly chaos chaos-cluster chaos-damage chaos-bulk chaos-slow many-cores-full vm-full race-full kafka-full
 # A step that has passed at this commit runs again only if one of these differs.
 RELEASE_KNOBS := PKGS RUN ARGS DURATION ARCHS N SEED SEEDS TIMES SUITE CLASS SHORT GATE_ROWS UPDATE TEST_SEED
 
@@ -53,6 +53,9 @@ idempotence: build ## Restart and pause three nodes for 20 minutes, or DURATION.
 
 damage-test: build ## Damage every kind of file of real brokers, and print what each fault costs. RUN selects trials. EIO needs root.
 	$(DAMAGE) -parallel 8 -run 'Matrix/($(RUN))' $(ARGS)
+
+model: ## Explore the large instances of the model of a partition's recovery.
+	$(TEST) -count=1 -timeout 4h -v ./broker/cluster/recovery/model -model.large
 
 # These two simulations have one goroutine and thousands of seeds, all of which long-tests runs.
 MANY_SEEDS := ^(TestClusters|TestCrashesLoseNothingAcknowledged)$$
