@@ -45,8 +45,8 @@ func (b *Broker) describeOverrides(list []Setting, overrides map[string]string, 
 		}
 		v := b.topicValue(sn, s, overrides)
 		e := Entry{Name: s.Name, Value: &v.text, Type: s.Type, Doc: s.documentation()}
-		// MirrorMaker 2 leaves read-only settings out. Kafka would refuse all settings of the topic for one name that it does not know.
-		e.ReadOnly = source == DynamicTopic && strings.HasPrefix(s.Name, "millrace.")
+		// MirrorMaker 2 leaves read-only settings out. For one that Kafka refuses, the copy would get none of the topic's settings.
+		e.ReadOnly = source == DynamicTopic && !s.kafkaTakes(v)
 		if text, ok := overrides[s.Name]; ok {
 			if v, err := s.parse(text); err == nil {
 				e.Synonyms = append(e.Synonyms, EntrySynonym{s.Name, &v.text, source})
@@ -63,6 +63,18 @@ func (b *Broker) describeOverrides(list []Setting, overrides map[string]string, 
 		}
 	}
 	return out
+}
+
+// kafkaTakes reports whether Kafka accepts a topic setting with this value.
+func (s *Setting) kafkaTakes(v value) bool {
+	switch s.Name {
+	case SegmentBytes:
+		return v.n >= kafkaSegmentBytesMin
+	case RemoteStorageEnable: // Kafka has no tiered storage by default
+		return v.n == 0
+	default:
+		return s.Name != WriteCaching && !strings.HasPrefix(s.Name, "millrace.")
+	}
 }
 
 // DescribeBroker returns the settings of this broker with these names, or all if names is nil.

@@ -84,6 +84,7 @@ func (b *Broker) TopicRemainder(stored map[string]string, internal bool) *Remain
 		s := topicByName[name]
 		r.examine(name, rank(b.topicValue(sn, s, stored)) > rank(b.topicValue(sn, s, nil)))
 	}
+	r.examine(FlushMessages, !b.Topic(stored).WriteCaching && b.Topic(r.Values).WriteCaching)
 	return r
 }
 

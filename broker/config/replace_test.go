@@ -30,6 +30,8 @@ func TestReplacementKeepsSafeguards(t *testing.T) {
 		{of: "topic", file: "min.insync.replicas=2", kept: "min.insync.replicas=3", removed: "cleanup.policy=compact", request: "retention.ms=5"},
 		{of: "topic", file: "min.insync.replicas=2", removed: "min.insync.replicas=2 unclean.leader.election.enable=true flush.messages=9"},
 		{of: "topic", file: "unclean.leader.election.enable=true log.write.caching=true", kept: "unclean.leader.election.enable=false write.caching=false"},
+		{of: "topic", file: "log.write.caching=true", kept: "flush.messages=1"},
+		{of: "topic", removed: "flush.messages=1"},
 		{of: "internal topic", kept: "cleanup.policy=compact", removed: "segment.ms=5"},
 	} {
 		b, stored := must.Get(New(settingsIn(c.file))), settingsIn(c.kept+" "+c.removed)

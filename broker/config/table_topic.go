@@ -41,8 +41,9 @@ const (
 	week    = "604800000"
 
 	// Each segment needs a file and a flush. With a file for every few records, one topic could delay all others and the
-	// shutdown. Kafka's lower limit is one megabyte.
-	segmentBytesMin = 16 << 10
+	// shutdown.
+	segmentBytesMin      = 16 << 10
+	kafkaSegmentBytesMin = 1 << 20
 
 	// recordBytesMax is the size of Java's largest array, and means no limit.
 	recordBytesMax = 2147483639

@@ -25,6 +25,7 @@ type Topic struct {
 	epoch      int32             // the highest leader epoch
 	settings   map[string]string // effective ones; nil if the source does not tell them
 	own        []string          // the sorted names of the settings that are the topic's own at the source
+	flushed    []string          // the names of the settings with which the source asks for a flush before each acknowledgement
 }
 
 // Found is what a Syncer has found at the source.

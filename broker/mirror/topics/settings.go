@@ -22,21 +22,26 @@ var decisive = []string{
 	config.MessageTimestampBeforeMs, config.MessageTimestampType, config.MinCompactionLagMs, config.RetentionBytes, config.RetentionMs,
 }
 
-// copied are the settings that follow the source. Those of flushes, replication and tiered storage describe the cluster and not
-// the topic.
+// copied are the settings that follow the source. Those of replication and tiered storage describe the cluster and not the topic,
+// and so do those of flushes, except for flushing.
 var copied = slices.Concat(decisive, []string{
 	"compression.gzip.level", "compression.lz4.level", "compression.zstd.level", config.CompressionType, config.MinCleanableDirtyRatio,
 	config.SegmentBytes, config.SegmentMs, config.TakesDeadLetters, config.MaxRecordBytes,
 })
 
+// flushing has the values with which a topic waits for its flush whatever log.write.caching says. They are the defaults here, and
+// still become the copy's own, because only then do they have that effect. Read-only.
+var flushing = map[string]string{config.FlushMessages: "1", config.WriteCaching: "false"}
+
 // copiedOf returns the settings of a topic that follow the source. A backup of this cluster gives all the topic's own, except those that
 // describe its former replicas and objects.
 func (s *Syncer) copiedOf(t Topic) []string {
+	names := slices.Concat(copied, t.flushed)
 	if !s.restores() {
-		return copied
+		return names
 	}
-	return slices.Concat(copied, slices.DeleteFunc(slices.Clone(t.own), func(name string) bool {
-		return slices.Contains(copied, name) || name == config.TierMissing || strings.HasSuffix(name, ".throttled.replicas")
+	return slices.Concat(names, slices.DeleteFunc(slices.Clone(t.own), func(name string) bool {
+		return slices.Contains(names, name) || name == config.TierMissing || strings.HasSuffix(name, ".throttled.replicas")
 	}))
 }
 
@@ -90,8 +95,16 @@ func (s *Syncer) readSettings(ctx context.Context, list []Topic) error {
 				if own && c.Name != timestampDifference {
 					t.own = append(t.own, c.Name)
 				}
-				if c.Value != nil && (own || c.Name == timestampDifference || slices.Contains(copied, c.Name)) {
-					t.settings[c.Name] = strings.TrimSpace(*c.Value)
+				if c.Value == nil {
+					continue
+				}
+				value := strings.TrimSpace(*c.Value)
+				flushed := value != "" && value == flushing[c.Name] && (own || c.Name == config.FlushMessages && c.Source != kmsg.ConfigSourceDefaultConfig)
+				if flushed {
+					t.flushed = append(t.flushed, c.Name)
+				}
+				if own || flushed || c.Name == timestampDifference || slices.Contains(copied, c.Name) {
+					t.settings[c.Name] = value
 				}
 			}
 			slices.Sort(t.own)
@@ -143,7 +156,7 @@ func (s *Syncer) settingsChange(t Topic, have map[string]string) (change raft.Co
 		switch isDefault, err := s.Setting(now, name, value); {
 		case err != nil:
 			return err
-		case isDefault && (!slices.Contains(decisive, name) && !s.restores() || !slices.Contains(t.own, name)):
+		case isDefault && !slices.Contains(t.flushed, name) && (!slices.Contains(decisive, name) && !s.restores() || !slices.Contains(t.own, name)):
 			delete(now, name)
 		default:
 			now[name] = value

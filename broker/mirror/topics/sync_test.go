@@ -310,3 +310,18 @@ func TestSinceAppliesToTheTopicsOfItsStart(t *testing.T) {
 	must.OK(t, w.meta.Commit(raft.DeleteTopics{IDs: []raft.UUID{w.meta.Head().Topic("orders").ID}}).Err())
 	w.want("notice: --since leaves out the records of orders-0 below offset 20.")
 }
+
+func TestCopyOfAFlushedTopicDoesNotInheritWriteCaching(t *testing.T) {
+	w := newWorld(t, raft.Mirror{})
+	w.conf = must.Get(config.New(pairs("log.write.caching=true")))
+	w.add("each", "flush.messages=1")
+	w.add("off", "write.caching=false")
+	w.add("by-broker", "").defaults[config.FlushMessages] = "1"
+	w.add("never", "").defaults[config.FlushMessages] = maxLong
+	w.want()
+	for topic, caches := range map[string]bool{"each": false, "off": false, "by-broker": false, "never": true} {
+		if have := w.meta.Head().TopicConfig(topic); w.conf.Topic(have).WriteCaching != caches {
+			t.Errorf("%s has %v", topic, have)
+		}
+	}
+}
