@@ -26,11 +26,11 @@ contents:
   - src: ${ROOT}/tools/dist/server.properties
     dst: /etc/millrace/server.properties
     type: config|noreplace
-    file_info: {mode: 0644}
+    file_info: {mode: 0640, group: millrace}
   - src: ${ROOT}/tools/dist/environment
     dst: /etc/millrace/environment
     type: config|noreplace
-    file_info: {mode: 0644}
+    file_info: {mode: 0640, group: millrace}
   - src: ${ROOT}/tools/dist/logrotate.conf
     dst: /etc/logrotate.d/millrace
     type: config|noreplace
@@ -67,12 +67,13 @@ contents:
 # The name of the machine that builds is nobody's business, and would differ each time.
 rpm:
   buildhost: localhost
+deb:
+  predepends: [passwd]
 overrides:
-  deb:
-    depends: [passwd]
   rpm:
     depends: [/usr/sbin/useradd]
 scripts:
+  preinstall: ${ROOT}/tools/dist/scripts/preinstall.sh
   postinstall: ${ROOT}/tools/dist/scripts/postinstall.sh
   preremove: ${ROOT}/tools/dist/scripts/preremove.sh
   postremove: ${ROOT}/tools/dist/scripts/postremove.sh

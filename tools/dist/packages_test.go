@@ -101,3 +101,17 @@ func TestPackagesRotateTheAuditTrail(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheBrokerReadsThePackagedSettings(t *testing.T) {
+	for _, format := range []string{"deb", "rpm"} {
+		private := 0
+		for _, c := range packaged(t, format) {
+			if path.Dir(c.Destination) == "/etc/millrace" && c.Mode() == 0o640 && c.FileInfo.Group == "millrace" {
+				private++
+			}
+		}
+		if private != 2 {
+			t.Errorf("%d files of the %s are private, want server.properties and environment", private, format)
+		}
+	}
+}

@@ -16,7 +16,7 @@ for program in dpkg setpriv; do
   command -v "$program" >/dev/null || skip "the package is not tested: $program is not installed"
 done
 exec 9</var/lib/dpkg && flock 9 # one test at a time on a machine
-for path in /usr/bin/millrace /etc/millrace /var/lib/millrace /var/cache/millrace; do
+for path in /usr/bin/millrace /etc/millrace /var/lib/millrace /var/lib/millrace-guard /var/cache/millrace; do
   [ ! -e "$path" ] || skip "the package is not tested: this machine has a Millrace, or what one left ($path)"
 done
 ! getent passwd millrace >/dev/null || skip "the package is not tested: this machine has a user millrace"
@@ -27,7 +27,7 @@ end() {
   stop
   dpkg --purge millrace >/dev/null 2>&1 || true
   ! getent passwd millrace >/dev/null || userdel millrace
-  rm -rf "$work" /etc/millrace /var/lib/millrace
+  rm -rf "$work" /etc/millrace /var/lib/millrace /var/lib/millrace-guard /var/cache/millrace
 }
 trap end EXIT
 
@@ -50,10 +50,18 @@ private() {
   ! setpriv --reuid=65534 --regid=65534 --clear-groups test -r "$1" -o -x "$1" || fail "other users can read $1 (mode $(stat -c %a "$1"))"
 }
 
+# The settings may have passwords.
+private_settings() {
+  for file in /etc/millrace/environment /etc/millrace/server.properties "$@"; do
+    [ "$(stat -c %U:%G:%a "$file")" = root:millrace:640 ] || fail "$file has $(stat -c %U:%G:%a "$file")"
+  done
+}
+
 # The unit's command with its variables, its directory and its umask, as its user, on a port that is free of others.
 start() {
   local unit=/usr/lib/systemd/system/millrace.service command variables
   state_directory millrace.service
+  sed -n 's/^ExecStartPre=+//p' "$unit" | sh -e
   read -ra command < <(sed -n 's/^ExecStart=//p' "$unit")
   mapfile -t variables < <(sed -n 's/^Environment=//p' "$unit"; grep -v '^#' "$(sed -n 's/^EnvironmentFile=-//p' "$unit")")
   (cd / && umask "$(setting millrace.service UMask 0022)" && exec env -i "${variables[@]}" MILLRACE_KAFKA_PORT="$port" MILLRACE_ADMIN_ADDR=off \
@@ -94,6 +102,7 @@ else
 fi
 
 install_deb "$first"
+private_settings
 grep -Eq '^[A-Za-z]+ +kernel ' "$work/out" || fail "the installation says nothing about this machine"
 start
 quietly millrace topic create orders -b "127.0.0.1:$port"
@@ -105,9 +114,20 @@ open=$(find /var/lib/millrace ! -type l -perm /o=rwx)
 
 if [ "$first" != "$version" ]; then
   chmod 755 /var/lib/millrace # as the unit of 0.2.0 left it
-  install_deb "$version"      # the broker goes on until it is restarted
+  # The files as the package of 0.9.0 left them.
+  echo '# edited' | tee -a /etc/millrace/server.properties >/etc/millrace/node-1.env
+  for file in /etc/millrace/{environment,server.properties,node-1.env}; do chgrp root "$file" && chmod 644 "$file"; done
+  mv /var/lib/millrace-guard /var/cache/millrace
+  install_deb "$version" # the broker goes on until it is restarted
   private /var/lib/millrace
+  private_settings /etc/millrace/node-1.env
+  rm /etc/millrace/node-1.env
   stop
+  # The note of the release before still guards the directory.
+  mv /var/lib/millrace "$work/disk"
+  ! (start && stop) >/dev/null || fail "the broker has started without its data"
+  grep -q 'mount its disk' "$work/log" || fail "the broker does not ask for its disk"
+  rmdir /var/lib/millrace && mv "$work/disk" /var/lib/millrace
   start
   quietly millrace produce orders -b "127.0.0.1:$port" 'third record'
   holds 'first record' 'second record' 'third record'
@@ -134,7 +154,7 @@ data() { (cd /var/lib/millrace && find . -type f -exec sha256sum {} + | sort); }
 before=$(data)
 quietly dpkg --remove millrace
 quietly dpkg --purge millrace
-for path in /usr/bin/millrace /usr/lib/systemd/system/millrace.service /etc/millrace /etc/logrotate.d/millrace /usr/share/bash-completion/completions/millrace; do
+for path in /usr/bin/millrace /usr/lib/systemd/system/millrace.service /etc/millrace /var/lib/millrace-guard /etc/logrotate.d/millrace /usr/share/bash-completion/completions/millrace; do
   [ ! -e "$path" ] || fail "the package left $path"
 done
 [ -n "$before" ] || fail "there was no data"

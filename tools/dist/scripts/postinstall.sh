@@ -2,9 +2,6 @@
 # After installation and after an upgrade, of deb and rpm alike.
 set -e
 data=/var/lib/millrace
-if ! getent group millrace >/dev/null; then
-  groupadd --system millrace
-fi
 if ! getent passwd millrace >/dev/null; then
   useradd --system --gid millrace --home-dir "$data" --no-create-home --shell /usr/sbin/nologin millrace
 fi
@@ -18,6 +15,21 @@ chmod o-rwx "$data"
 if [ ! -d /etc/millrace/certs ]; then
   install -d -o millrace -g millrace -m 750 /etc/millrace/certs
 fi
+# These files may have passwords and keys. An upgrade keeps the mode of an edited one, which was 644 up to version 0.9.0.
+# A link may lead to the file of another program.
+for file in /etc/millrace/environment* /etc/millrace/server.properties* /etc/millrace/node-*.env; do
+  if [ -n "$(find "$file" -maxdepth 0 -type f -perm -o=r 2>/dev/null)" ]; then
+    chmod g=r,o= "$file"
+    chgrp millrace "$file"
+  fi
+done
+# The units of 0.9.0 kept the notes of --guard-dir in a cache directory.
+for note in /var/cache/millrace/served-*; do
+  if [ -f "$note" ]; then
+    install -d -o millrace -g millrace -m 750 /var/lib/millrace-guard
+    mv "$note" /var/lib/millrace-guard/
+  fi
+done
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   # An upgrade restarts the services that run. A new installation starts nothing: configure it first.
