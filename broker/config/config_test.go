@@ -477,6 +477,7 @@ func TestAdvertisedListeners(t *testing.T) {
 		{two, "EXTERNAL://kafka.example.com:9093", "[EXTERNAL://kafka.example.com:9093]", ""},
 		{two, "EXTERNAL://a:1,EXTERNAL://b:2", "", "the name EXTERNAL is given twice"},
 		{two, "OUTSIDE://a:1", "", "OUTSIDE is not in listeners, which has INTERNAL, EXTERNAL"},
+		{two, "EXTERNAL://:9093", "[EXTERNAL://:9093]", ""},
 		{two, "EXTERNAL://0.0.0.0:9093", "", "cannot connect to EXTERNAL://0.0.0.0:9093"},
 		{two, "EXTERNAL://[::]:9093", "", "cannot connect to EXTERNAL://[::]:9093"},
 	} {

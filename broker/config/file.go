@@ -24,7 +24,7 @@ type File struct {
 	Roles, Quorum []string
 
 	name  string
-	lines map[string]int    // line numbers of the settings in Values
+	lines map[string]place  // of the settings in Values
 	dirs  map[string]string // log.dirs and log.dir as the file has them; Values has one directory
 
 	written map[string]property // the last line of each setting, also of an overridden one
@@ -45,21 +45,29 @@ func Parse(r io.Reader, name string, overridden ...string) (*File, error) {
 
 // Parse is like the function Parse, but also replaces variables.
 func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, error) {
+	return s.ParseWith(r, name, nil, overridden...)
+}
+
+// ParseWith is like Parse for a file that has a further line for each of the variables. name is empty if there is no file.
+func (s Sources) ParseWith(r io.Reader, name string, variables []Variable, overridden ...string) (*File, error) {
 	lines, err := readProperties(r, name)
 	if err != nil {
 		return nil, err
+	}
+	source := name
+	if len(variables) > 0 {
+		lines, source = withVariables(lines, variables), strings.TrimPrefix(name+" and the environment", " and ")
 	}
 	providers := slices.ContainsFunc(lines, func(l property) bool { return l.key == providerList && !turnsOff(l.value) })
 	if lines, err = s.expand(lines, name); err != nil {
 		return nil, err
 	}
-	f := &File{Values: map[string]string{}, name: name, lines: map[string]int{}, dirs: map[string]string{}, written: map[string]property{}, providers: providers}
-	if len(lines) == 0 {
+	f := &File{Values: map[string]string{}, name: name, lines: map[string]place{}, dirs: map[string]string{}, written: map[string]property{}, providers: providers}
+	if len(lines) == 0 && name != "" {
 		f.Warnings = append(f.Warnings, name+" has no settings: the defaults apply")
 	}
 	var mistakes []mistake
 	var left leftOut
-	first := map[string]int{}
 	var tail secretTail
 	for _, l := range lines {
 		if stray, err := tail.take(l); stray {
@@ -68,10 +76,12 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 			}
 			continue
 		}
-		if before := first[l.key]; before != 0 {
-			f.warn(l, "%s is set in line %d too: this line wins", l.key, before)
+		if before, twice := f.written[l.key]; twice && l.variable != "" {
+			f.warn(l, "%s is set in %s too: this variable wins", l.key, before.in(name))
+		} else if twice {
+			f.warn(l, "%s is set in line %d too: this line wins", l.key, before.number)
 		}
-		first[l.key], f.written[l.key] = l.number, l
+		f.written[l.key] = l
 		if slices.Contains(overridden, l.key) {
 			continue
 		}
@@ -79,14 +89,14 @@ func (s Sources) Parse(r io.Reader, name string, overridden ...string) (*File, e
 			mistakes = append(mistakes, mistake{l, err})
 		}
 	}
-	f.readKafkasThreads(&left, first["num.io.threads"] != 0)
+	f.readKafkasThreads(&left, f.written["num.io.threads"].key != "")
 	f.dropControllerListeners(lines, &left)
 	if err := f.report(mistakes); err != nil {
 		return nil, err
 	}
 	f.warnOfSessionRange()
-	f.Warnings = append(f.Warnings, left.warnings(name)...)
-	f.Idle = left.idleLine(name)
+	f.Warnings = append(f.Warnings, left.warnings(source)...)
+	f.Idle = left.idleLine(source)
 	return f, nil
 }
 
@@ -103,7 +113,7 @@ func (f *File) report(mistakes []mistake) error {
 		if f.tolerated(m.line) {
 			f.warn(m.line, "ignored: %v", m.err)
 		} else {
-			errs = append(errs, f.at(m.line.number, m.err))
+			errs = append(errs, f.at(m.line.place, m.err))
 		}
 	}
 	return errors.Join(errs...)
@@ -154,7 +164,7 @@ func (f *File) take(l property, left *leftOut) error {
 	if s.Inert != "" {
 		left.add(l, idle, s.Inert)
 	}
-	f.Values[l.key], f.lines[l.key] = l.value, l.number
+	f.Values[l.key], f.lines[l.key] = l.value, l.place
 	return nil
 }
 
@@ -207,7 +217,11 @@ func (f *File) warnOfSessionRange() {
 		return mustParse(s, cmp.Or(f.Values[name], s.Default)).n
 	}
 	if low, high := limit(least), limit(most); low > high {
-		f.warn(property{number: max(f.lines[least], f.lines[most])},
+		last := f.lines[most]
+		if other := f.lines[least]; last.variable == "" && (other.variable != "" || other.number > last.number) {
+			last = other
+		}
+		f.warn(property{place: last},
 			"%s (%d) is above %s (%d): no member can join a group of the classic protocol", least, low, most, high)
 	}
 }
@@ -264,11 +278,21 @@ func (f *File) dropControllerListeners(lines []property, left *leftOut) {
 }
 
 func (f *File) warn(l property, format string, args ...any) {
-	f.Warnings = append(f.Warnings, fmt.Sprintf("%s:%d: %s", f.name, l.number, fmt.Sprintf(format, args...)))
+	f.Warnings = append(f.Warnings, fmt.Sprintf("%s: %s", l.in(f.name), fmt.Sprintf(format, args...)))
 }
 
-// at adds the file and line to an error.
-func (f *File) at(line int, err error) error { return fmt.Errorf("%s:%d: %w", f.name, line, err) }
+// at adds the file and line, or the variable, to an error.
+func (f *File) at(p place, err error) error { return fmt.Errorf("%s: %w", p.in(f.name), err) }
+
+// Written returns the value of a setting, supported or not, as it was written. where names its line or variable for a message, and is
+// empty if it has none.
+func (f *File) Written(setting string) (value, where string) {
+	l, ok := f.written[setting]
+	if !ok {
+		return "", ""
+	}
+	return l.value, cmp.Or(l.variable, fmt.Sprintf("%s (%s)", setting, l.in(f.name)))
+}
 
 // Locate adds the line of the setting to an error of New. If the error is about a topic setting, Locate replaces its name
 // by that of the broker setting in the file.
@@ -277,12 +301,12 @@ func (f *File) Locate(err error) error {
 	if !ok {
 		return err
 	}
-	if line := f.lines[bad.Name]; line != 0 {
+	if line := f.lines[bad.Name]; line != (place{}) {
 		return f.at(line, err)
 	}
 	if t := topicByName[bad.Name]; t != nil {
 		for _, syn := range t.Synonyms {
-			if line := f.lines[syn.Name]; line != 0 {
+			if line := f.lines[syn.Name]; line != (place{}) {
 				return f.at(line, &Invalid{Name: syn.Name, Reason: strings.ReplaceAll(bad.Reason, bad.Name, syn.Name)})
 			}
 		}
@@ -298,7 +322,7 @@ type leftOut struct {
 }
 
 func (o *leftOut) add(l property, v verdict, why string) {
-	text := fmt.Sprintf("%s (line %d)", shown(l.key), l.number)
+	text := fmt.Sprintf("%s (%s)", shown(l.key), l.short())
 	if v == idle {
 		o.idle = append(o.idle, text)
 		return

@@ -85,7 +85,7 @@ func (b *Broker) AdvertisedListeners() ([]Listener, error) {
 	for i := range list {
 		l := &list[i]
 		switch {
-		case l.Wildcard():
+		case l.Wildcard() && l.Host != "": // as in Kafka, no host means the machine's name
 			return nil, invalid(setting, "%s: clients cannot connect to %s: name a host that they can reach", setting, l)
 		case !slices.Contains(names, l.Name):
 			return nil, invalid(setting, "%s: %s is not in listeners, which has %s", setting, l.Name, joinComma(slices.Compact(names)))

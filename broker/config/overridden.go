@@ -16,8 +16,8 @@ func (f *File) Overridden(values map[string]string, source func(setting string) 
 			value = values[inUse[name]]
 		}
 		if s := brokerByName[name]; s != nil && by != "" && !s.same(line.value, value) {
-			warnings = append(warnings, fmt.Sprintf("%s:%d: %s=%s is overridden by %s: the broker uses %s",
-				f.name, line.number, name, s.shown(WithoutSecrets(line.value)), by, s.shown(WithoutSecrets(value))))
+			warnings = append(warnings, fmt.Sprintf("%s: %s=%s is overridden by %s: the broker uses %s",
+				line.in(f.name), name, s.shown(WithoutSecrets(line.value)), by, s.shown(WithoutSecrets(value))))
 		}
 	}
 	return warnings

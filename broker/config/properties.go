@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -19,8 +20,22 @@ const maxFileBytes = 4 << 20
 // property is one key with its value.
 type property struct {
 	key, value string
-	number     int // number of its first line, from 1
+	place
 }
+
+// place is where a setting was written. It is zero for a setting that was not.
+type place struct {
+	number   int    // number of its first line in the file, from 1
+	variable string // or the name of its Variable
+}
+
+// in names the place for the beginning of a message.
+func (p place) in(file string) string {
+	return cmp.Or(p.variable, fmt.Sprintf("%s:%d", file, p.number))
+}
+
+// short names the place in a message that has named the file.
+func (p place) short() string { return cmp.Or(p.variable, fmt.Sprintf("line %d", p.number)) }
 
 // readProperties parses a file in the format of Java's properties.
 func readProperties(r io.Reader, name string) ([]property, error) {

@@ -96,7 +96,7 @@ func (s Sources) expand(lines []property, file string) ([]property, error) {
 			}
 			value, err := p(s, m[2], m[3])
 			if err != nil {
-				errs = append(errs, fmt.Errorf("%s:%d: %s: %s: %w", file, l.number, shown(l.key), shown(text), err))
+				errs = append(errs, fmt.Errorf("%s: %s: %s: %w", l.in(file), shown(l.key), shown(text), err))
 			}
 			return value
 		})

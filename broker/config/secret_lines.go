@@ -17,6 +17,9 @@ type secretTail struct {
 // take reports whether a line is no setting and follows a secret, so that messages must not quote it. The error is for
 // the first line of such a run.
 func (t *secretTail) take(l property) (stray bool, err error) {
+	if l.variable != "" {
+		return false, nil
+	}
 	if s := find(l.key); s != nil && s.Type == Password {
 		*t = secretTail{of: l}
 		return false, nil

@@ -25,7 +25,7 @@ func (f *File) TLSBetweenNodes() string {
 		l := f.written[key]
 		for _, name := range splitList(l.value) {
 			if protocol, err := named.protocolOf(name); err == nil && protocol.TLS() {
-				return fmt.Sprintf("%s=%s (%s:%d)", key, shorten(strings.TrimSpace(l.value)), f.name, l.number)
+				return fmt.Sprintf("%s=%s (%s)", key, shorten(strings.TrimSpace(l.value)), l.in(f.name))
 			}
 		}
 	}

@@ -5,7 +5,7 @@ package config
 var brokerSettings = []Setting{
 	{
 		Name: "advertised.listeners", Type: List, Unset: true,
-		Doc: "The addresses that clients use to connect to this broker, as NAME://host:port, for the names in listeners. A client gets the addresses that the brokers advertise for the listener through which it has connected. The client does not see a broker that lacks this listener. Default: the value of listeners, with the host name instead of wildcard addresses.",
+		Doc: "The addresses that clients use to connect to this broker, as NAME://host:port, for the names in listeners. A client gets the addresses that the brokers advertise for the listener through which it has connected. The client does not see a broker that lacks this listener. An empty host means the machine's host name. Default: the value of listeners, with the host name instead of wildcard addresses.",
 	},
 	{
 		Name: "auto.create.topics.enable", Type: Boolean, Default: "true", Update: ClusterWide,

@@ -5,7 +5,7 @@ set -euo pipefail
 bin=$1; shift
 dir=$(mktemp -d "${MILLRACE_BENCH_DIR:-.}/bench-data.XXXXXX")
 port=${MILLRACE_BENCH_PORT:-19092}
-"$bin" standalone --data-dir "$dir" --kafka-port "$port" --admin-addr 127.0.0.1:0 --log-level warn &
+"$bin" standalone --guard-dir= --data-dir "$dir" --kafka-port "$port" --admin-addr 127.0.0.1:0 --log-level warn &
 broker=$!
 trap 'kill "$broker" 2>/dev/null; wait "$broker" || true; rm -rf "$dir"' EXIT
 for _ in $(seq 100); do

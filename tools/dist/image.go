@@ -32,7 +32,7 @@ const docDir = "usr/share/doc/millrace/"
 var imageVariables = []string{"MILLRACE_IMAGE_DATA_DIR=/data", "MILLRACE_IMAGE_BIND_ADDR=0.0.0.0", "PATH=/usr/bin"}
 
 // image writes one archive in OCI layout with an image for each architecture, which podman, skopeo, containerd and
-// docker load. It holds the static binary, its licences, the public root certificates and an empty /data.
+// docker load. It holds the static binary, its licences, the public root certificates and empty directories for volumes.
 func (r *release) image() error {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, arch := range r.archs() {
@@ -71,13 +71,11 @@ func (r *release) image() error {
 func (r *release) imageFor(arch string) (v1.Image, error) {
 	var content bytes.Buffer
 	t := tarWriter{tar.NewWriter(&content), r.time}
-	// Another user, whose log.dirs is elsewhere, must be able to see that /data has no records.
-	data := &tar.Header{Typeflag: tar.TypeDir, Name: "data/", Mode: 0o751, Uid: 65532, Gid: 65532, ModTime: r.time}
 	if err := errors.Join(
 		t.file("usr/bin/millrace", r.bins[arch], 0o755),
 		t.file(docDir+"LICENSE", filepath.Join(r.root, "LICENSE"), 0o644),
 		t.file(docDir+licensesName, r.licenses[arch], 0o644),
-		t.roots(), t.WriteHeader(data), t.Close(),
+		t.roots(), t.volumes(), t.Close(),
 	); err != nil {
 		return nil, err
 	}
@@ -114,6 +112,20 @@ func (r *release) imageFor(arch string) (v1.Image, error) {
 	}
 	config.RootFS, config.History = old.RootFS, old.History
 	return mutate.ConfigFile(img, &config)
+}
+
+// volumeDirs are where volumes are mounted: this image's place, and those of Bitnami's, Confluent's and Apache's images. A new volume
+// gets the owner of the directory that it covers.
+var volumeDirs = []string{"data/", "bitnami/", "bitnami/kafka/", "var/lib/kafka/", "var/lib/kafka/data/"}
+
+// volumes writes volumeDirs. Another user, whose log.dirs is elsewhere, must be able to see that they have no records.
+func (t tarWriter) volumes() error {
+	for _, name := range volumeDirs {
+		if err := t.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name, Mode: 0o751, Uid: 65532, Gid: 65532, ModTime: t.time}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // roots writes Mozilla's root certificates, in the version that go.mod names. It leaves out the roots that Mozilla trusts

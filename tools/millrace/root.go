@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -139,6 +141,10 @@ func refuseStrayFlags(root, cmd *cobra.Command) (err error) {
 func rootArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
+	}
+	isProgram := strings.HasSuffix(args[0], "sh") || strings.Contains(args[0], "/") && !cli.Exists(args[0])
+	if isProgram && os.Getenv(cli.ImageDataDir) != "" {
+		return cli.Usagef("unknown command %q: the image has no shell and no scripts, so remove the line with command from the Compose file", args[0])
 	}
 	if cli.IsConfigFile(args[0]) {
 		return cli.Usagef("unknown command %q; a configuration file is --config %s", args[0], args[0])

@@ -127,3 +127,12 @@ func TestHelpNamesAWordThatIsNoCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestImageRefusesTheScriptsOfKafkasImages(t *testing.T) {
+	t.Setenv(cli.ImageDataDir, t.TempDir())
+	for _, program := range []string{"bash", "/etc/confluent/docker/run"} {
+		if err := rootArgs(newRootCommand(), []string{program}); !cli.IsUsage(err) || !strings.Contains(err.Error(), "remove the line with command") {
+			t.Errorf("%s: %v", program, err)
+		}
+	}
+}

@@ -65,6 +65,7 @@ func Output(ctx context.Context, path string, args ...string) (string, error) {
 
 func newChild(path string, args []string) *Child {
 	c := &Child{cmd: exec.Command(path, args...), done: make(chan struct{})}
+	c.cmd.Env = append(c.cmd.Environ(), "MILLRACE_GUARD_DIR=") // a broker leaves no notes in the user's state directory
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return c
 }

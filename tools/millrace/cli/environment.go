@@ -88,6 +88,9 @@ func SetFromEnvironment(cmd *cobra.Command) error {
 // millrace-something. The bare <SERVICE>_PORT is told by its value, as --kafka-port may be meant by it.
 var serviceLink = regexp.MustCompile(`^\w+((_SERVICE_HOST|_SERVICE_PORT(_[A-Z0-9_]+)?|_PORT_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)=|_PORT=[a-z]+://)`)
 
+// IsServiceLink reports whether Kubernetes has set a variable, given as NAME=VALUE, for a service whose name it begins with.
+func IsServiceLink(variable string) bool { return serviceLink.MatchString(variable) }
+
 // UnknownVariables says of each MILLRACE_* variable that no command below root has that it does nothing, and what
 // may be meant. It is not an error: the prefix is not ours alone, others name things after us too.
 func UnknownVariables(root *cobra.Command, environment []string) (warnings []string) {
@@ -113,7 +116,7 @@ func UnknownVariables(root *cobra.Command, environment []string) (warnings []str
 	for _, variable := range slices.Sorted(slices.Values(environment)) {
 		name, value, _ := strings.Cut(variable, "=")
 		flag, ours := strings.CutPrefix(name, EnvironmentPrefix)
-		if !ours || value == "" || flags[name] != "" || serviceLink.MatchString(variable) {
+		if !ours || value == "" || flags[name] != "" || IsServiceLink(variable) {
 			continue
 		}
 		w := fmt.Sprintf("environment variable %s is not a setting and does nothing", name)

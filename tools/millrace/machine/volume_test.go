@@ -9,3 +9,11 @@ func TestOnlyAnotherMountIsAVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestMountOfADirectoryThatDoesNotExistYet(t *testing.T) {
+	for dir, want := range map[string]string{"/missing/data": "/", "/proc/self/missing": "/proc"} {
+		if got, err := MountAt(dir); err != nil || got.Point != want {
+			t.Errorf("%s: %+v, %v", dir, got, err)
+		}
+	}
+}

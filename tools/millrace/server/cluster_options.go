@@ -284,6 +284,9 @@ func checkReachable(advertised string, p *plan, peers []raft.Peer) error {
 	if err := raft.CheckAdvertised(advertised, peers); err != nil {
 		return cli.Usagef("%w: set --raft-addr or --raft-advertised-addr", err)
 	}
+	if inImage() && slices.ContainsFunc(p.advertised, func(l config.Listener) bool { return !isLoopback(l.Host) }) {
+		return nil // a further listener on localhost is for the clients of the containers' host, which publishes the ports
+	}
 	for _, l := range p.advertised {
 		if err := raft.CheckAdvertised(l.Address(), peers); err != nil {
 			return cli.Usagef("clients that are sent here from other nodes could not connect: %w: set --bind-addr and --advertised-addr", err)

@@ -39,6 +39,6 @@ func (s *Commands) Flags() *pflag.FlagSet { return s.standaloneFlags }
 
 // run runs the broker of a plan until the command's context ends.
 func (s *Commands) run(cmd *cobra.Command, p *plan) error {
-	p.users, p.release = s.users, s.Release
+	p.users, p.release, p.guard = s.users, s.Release, s.options.guard(p)
 	return runServer(cmd.Context(), p, cli.UnknownVariables(cmd.Root(), os.Environ()))
 }

@@ -12,6 +12,7 @@ import (
 	"millrace/broker/config"
 	"millrace/engine/offline"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/server/internal/kafkaenv"
 )
 
 // overrides are the settings of a file that a flag replaces whole: what the file says of them does not matter then.
@@ -35,13 +36,20 @@ var overrides = map[string][]string{
 // Variables are what configuration files may refer to instead of holding a secret.
 var Variables = config.Sources{Env: os.LookupEnv, Read: os.ReadFile}
 
-// readFile reads the configuration file, if one is named.
+// readFile reads the configuration file, if there is one, and in the image Kafka's variables too.
 func (o *serverOptions) readFile() (*config.File, error) {
-	if o.configFile == "" {
-		return &config.File{Values: map[string]string{}}, nil
+	name := o.configFile
+	if name == "" && inImage() {
+		name = kafkaenv.MountedFile()
 	}
-	text, err := os.ReadFile(o.configFile)
-	if err != nil {
+	var text []byte
+	var err error
+	if name != "" {
+		if text, err = os.ReadFile(name); err != nil {
+			return nil, cli.Usage(err)
+		}
+	}
+	if o.container, err = readContainer(string(text)); err != nil {
 		return nil, cli.Usage(err)
 	}
 	var replaced []string
@@ -50,9 +58,9 @@ func (o *serverOptions) readFile() (*config.File, error) {
 			replaced = append(replaced, names...)
 		}
 	}
-	file, err := Variables.Parse(bytes.NewReader(text), o.configFile, replaced...)
+	file, err := Variables.ParseWith(bytes.NewReader(text), name, o.container.Variables, replaced...)
 	if dir := o.packagedDir(); err != nil && dir != "" && !isNew(dir) { // earlier releases started with any log.dirs
-		if without, again := Variables.Parse(bytes.NewReader(text), o.configFile, append(replaced, overrides["data-dir"]...)...); again == nil {
+		if without, again := Variables.ParseWith(bytes.NewReader(text), name, o.container.Variables, append(replaced, overrides["data-dir"]...)...); again == nil {
 			without.Warnings = append(without.Warnings, fmt.Sprintf("log.dirs is not used: %v", err))
 			return without, nil
 		}
@@ -63,6 +71,7 @@ func (o *serverOptions) readFile() (*config.File, error) {
 	if o.configFile == packagedConfig { // it is shipped with comments only
 		file.Warnings = slices.DeleteFunc(file.Warnings, func(w string) bool { return strings.HasPrefix(w, packagedConfig+" has no settings") })
 	}
+	file.Warnings = append(file.Warnings, o.container.Warnings...)
 	file.ListDataDirs(func(dir string) bool { return !isNew(dir) })
 	return file, nil
 }
@@ -72,20 +81,25 @@ func (o *serverOptions) readFile() (*config.File, error) {
 func (p *plan) checkRoles(f *config.File) error {
 	if slices.Equal(f.Roles, []string{"controller"}) {
 		if isNew(p.config.DataDir()) {
-			return cli.Usagef("process.roles=controller: Millrace has no separate controllers, its brokers keep the metadata themselves. Do not start this node; " +
-				"to make a broker of it, take process.roles and controller.listener.names out of the file and say in listeners where clients connect")
+			_, where := f.Written("process.roles")
+			return cli.Usagef("process.roles=controller: Millrace has no separate controllers, its brokers keep the metadata themselves. Do not start this node; "+
+				"to make a broker of it, remove %s and controller.listener.names, and say in listeners where clients connect", where)
 		}
 		p.warnings = append(p.warnings, "process.roles=controller: there are no separate controllers; this node continues as a broker, because its data directory belongs to one. "+
 			"Remove process.roles to avoid this warning")
 		return nil
 	}
-	alone := len(f.Quorum) == 1 && (len(f.Roles) == 0 || slices.Contains(f.Roles, "controller"))
-	if p.clustered || len(f.Quorum) == 0 || alone {
+	if p.clustered || !inQuorumWithOthers(f) {
 		return nil
 	}
 	p.warnings = append(p.warnings, fmt.Sprintf("this broker runs standalone, but the file belongs to a cluster whose controllers are %s. "+
 		"Here the brokers form the cluster themselves: millrace raft-cluster --help", joinShort(f.Quorum)))
 	return nil
+}
+
+// inQuorumWithOthers reports whether a file names other controllers than the node itself.
+func inQuorumWithOthers(f *config.File) bool {
+	return len(f.Quorum) > 1 || len(f.Quorum) == 1 && len(f.Roles) > 0 && !slices.Contains(f.Roles, "controller")
 }
 
 // joinShort names the first of many.

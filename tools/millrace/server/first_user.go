@@ -23,7 +23,7 @@ const firstUserPatience = 30 * time.Second
 
 // prepareLogins makes sure that a broker that asks for logins has a user.
 func (p *plan) prepareLogins(ctx context.Context, n node, log *slog.Logger) {
-	if !p.hasAuthorizer() && p.adminPassword == "" {
+	if !p.hasAuthorizer() && p.adminPassword == "" && len(p.clientUsers) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstUserPatience)
@@ -43,12 +43,17 @@ func (p *plan) prepareLogins(ctx context.Context, n node, log *slog.Logger) {
 	if err := p.addFirstUser(ctx, n, log); err != nil {
 		log.Error("the first user could not be added", "error", err)
 	}
+	for _, u := range p.clientUsers {
+		if err := p.users.SetPassword(ctx, n, u.Name, u.Password); err != nil {
+			log.Error("a user of KAFKA_CLIENT_USERS has not got its password", "user", u.Name, "error", err)
+		}
+	}
 }
 
 // addFirstUser adds the user admin with the configured password if there is no user, or says how to add one.
 func (p *plan) addFirstUser(ctx context.Context, r kmsg.Requestor, log *slog.Logger) error {
 	exist, err := p.users.Exist(ctx, r)
-	if err != nil || exist {
+	if err != nil || exist || p.adminPassword == "" && len(p.clientUsers) > 0 {
 		return err
 	}
 	if p.adminPassword == "" {

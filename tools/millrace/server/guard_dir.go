@@ -1,59 +1,86 @@
 package server
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"log/slog"
+	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 
-	"millrace/engine/disk"
 	"millrace/tools/millrace/cli"
+	"millrace/tools/millrace/server/internal/guard"
 )
 
-// An empty mount point looks like the directory of a first start, and so do those of all nodes after a common outage. Only a note
-// on another disk tells them apart. --guard-dir has one for each data directory from which a broker has served.
-
-// guardNote returns the file that says that a broker has served from dataDir, and the absolute path of that.
-func (p *plan) guardNote(dataDir string) (note, path string) {
-	path, err := filepath.Abs(dataDir)
-	if err != nil {
-		path = dataDir // checkDataPaths has refused a working directory that cannot be used
-	}
-	sum := sha256.Sum256([]byte(path))
-	return filepath.Join(p.guardDir, fmt.Sprintf("served-%x", sum[:8])), path
-}
-
-// checkGuard refuses to begin anew where a broker has served before. A node that joins is exempt: it forms nothing, and the cluster
-// admits it only after an operator has removed its former directory.
-func (p *plan) checkGuard() error {
+// guard returns the guard of a plan's data directories, or nil if it has none.
+func (o *serverOptions) guard(p *plan) *guard.Guard {
 	paths := p.config.DataDirs()
-	if p.guardDir == "" || p.cluster != nil && p.cluster.Join || slices.ContainsFunc(paths, hasMeta) {
+	g := &guard.Guard{Dir: o.guardDir, Strict: o.guardDir != "", Home: paths[0], More: paths[1:]}
+	_, hasVariable := os.LookupEnv(cli.EnvironmentName("guard-dir"))
+	switch {
+	case p.temporary:
+		return nil
+	case g.Strict:
+		if hasVariable { // as in the systemd units, each of which has a state directory of its own
+			g.Service = os.Getenv("STATE_DIRECTORY")
+		}
+		return g
+	case o.said("guard-dir") || hasVariable: // it is empty
+		return nil
+	case inImage(): // the notes would not outlive the container
 		return nil
 	}
-	for _, dir := range paths {
-		if note, path := p.guardNote(dir); cli.Exists(note) && isNew(dir) {
-			replace := ""
-			if p.cluster != nil {
-				replace = "If only this node's data is lost, remove the node (millrace cluster remove) and start it with --join. "
-			}
-			return fmt.Errorf("%s has no data, but a broker has served from it before: mount its disk. %sTo begin again without any records, run: rm %s", path, replace, note)
-		}
+	if g.Dir = stateDir(); g.Dir == "" || slices.ContainsFunc(paths, func(dir string) bool { return isInside(g.Dir, dir) }) {
+		p.warnings = append(p.warnings, "this user has no home directory outside the data directory, so the broker would start empty if its disk were not mounted: set --guard-dir")
+		return nil
 	}
-	return nil
+	return g
+}
+
+// stateDir returns the program's directory by the XDG Base Directory Specification, or "" if the user has no home directory.
+func stateDir() string {
+	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
+		return filepath.Join(dir, "millrace")
+	}
+	home := os.Getenv("HOME")
+	if u, err := user.LookupId(strconv.Itoa(os.Getuid())); home == "" && err == nil { // systemd sets no HOME for root
+		home = u.HomeDir
+	}
+	if !filepath.IsAbs(home) {
+		return ""
+	}
+	return filepath.Join(home, ".local/state/millrace")
+}
+
+// checkGuard refuses other data than a broker has served from these directories. A node that joins is exempt: it forms nothing, and the
+// cluster admits it only after an operator has removed its former directory.
+func (p *plan) checkGuard() error {
+	if p.guard == nil || p.cluster != nil && p.cluster.Join {
+		return nil
+	}
+	fresh := isNew(p.guard.Home)
+	r := p.guard.Check(fresh)
+	if r == nil {
+		return nil
+	}
+	replace, anyway := "", "To serve this data instead, as after the restore of another broker's backup"
+	if p.cluster != nil {
+		replace = "If only this node's data is lost, remove the node (millrace cluster remove) and start it with --join. "
+	}
+	if fresh {
+		anyway = "To begin again without any records"
+	}
+	return fmt.Errorf("%s. %s%s, run: rm %s", r.Cause, replace, anyway, strings.Join(r.Notes, " "))
 }
 
 // setGuard notes that the broker serves from its home directory.
 func (p *plan) setGuard(log *slog.Logger) {
-	note, path := p.guardNote(p.config.DataDir())
-	if p.guardDir == "" || p.temporary || cli.Exists(note) {
+	if p.guard == nil {
 		return
 	}
-	err := disk.MkdirAllDurable(disk.OS(), p.guardDir, disk.DirPerm)
-	if err == nil {
-		err = disk.WriteFileAtomic(disk.OS(), note, []byte(path+"\n"))
-	}
-	if err != nil {
+	if err := p.guard.Note(); err != nil {
 		log.Warn("cannot write to --guard-dir: if the data disk is not mounted at a later start, the broker may start empty", "error", err)
 	}
 }

@@ -8,15 +8,53 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"millrace/broker/config"
+	"millrace/engine/disk"
 	"millrace/engine/format"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/machine"
+	"millrace/tools/millrace/server/internal/kafkaenv"
 )
+
+// inImage reports whether the process runs in the container image.
+func inImage() bool { return os.Getenv(cli.ImageDataDir) != "" }
+
+// readContainer returns the settings in Kafka's variables. Outside the image such a variable may belong to another program, and so it
+// returns only a warning. file is the text of the configuration file.
+func readContainer(file string) (kafkaenv.Container, error) {
+	variables := kafkaenv.Select(slices.DeleteFunc(os.Environ(), cli.IsServiceLink), file)
+	if !inImage() {
+		return variables.Unused(), nil
+	}
+	return variables.Read(onVolume)
+}
+
+// checkVolume refuses the data that a container finds after a change of its image: Kafka's, which belongs to another user and so cannot
+// even be opened, or that of a release which has ignored the variable with the node's id.
+func (p *plan) checkVolume(f *config.File) error {
+	if !inImage() {
+		return nil
+	}
+	if dir := p.config.DataDir(); cli.Exists(filepath.Join(dir, "meta.properties")) && !hasMeta(dir) {
+		return cli.Usagef("%s has the data of Kafka, which is not read: mount a new volume in its place, "+
+			"and copy the topics from the running Kafka with millrace mirror", dir)
+	}
+	meta, err := format.ReadMeta(disk.OS(), filepath.Join(p.config.DataDir(), format.MetaName))
+	if err != nil || meta.NodeID == p.config.NodeID() {
+		return nil // the engine reports the rest
+	}
+	for _, setting := range []string{"node.id", "broker.id"} {
+		if id, where := f.Written(setting); id == strconv.Itoa(int(p.config.NodeID())) {
+			return cli.Usagef("%s is %s, but %s has the data of node %d: set it to %[4]d", where, id, p.config.DataDir(), meta.NodeID)
+		}
+	}
+	return nil
+}
 
 // fromImage reports whether a flag has the default of the container image.
 func (o *serverOptions) fromImage(flag string) bool {
@@ -34,7 +72,7 @@ func (o *serverOptions) yieldImageDefaults(p *plan, values map[string]string) {
 	}
 	if o.fromImage("bind-addr") {
 		listeners, _, _ := config.ParseListeners(values) // overlayListeners reports the error
-		if slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Name != listeners[0].Name }) {
+		if len(listeners) == 1 && listeners[0].Wildcard() || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Name != listeners[0].Name }) {
 			o.set.Lookup("bind-addr").Changed = false
 		}
 	}

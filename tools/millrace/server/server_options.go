@@ -26,6 +26,8 @@ import (
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/internal/schemas"
 	"millrace/tools/millrace/machine"
+	"millrace/tools/millrace/server/internal/guard"
+	"millrace/tools/millrace/server/internal/kafkaenv"
 	"millrace/tools/millrace/userfile"
 )
 
@@ -60,9 +62,10 @@ type serverOptions struct {
 	certDir         string
 	passwordFile    string
 	set             *pflag.FlagSet
-	clusterSet      *pflag.FlagSet // the flags of raft-cluster, if the plan is for a node
-	fileHasDirs     bool           // log.dirs of the file takes the place of packagedDir
-	temporaryDir    string         // the data directory of a temporary broker; empty for any other
+	clusterSet      *pflag.FlagSet     // the flags of raft-cluster, if the plan is for a node
+	fileHasDirs     bool               // log.dirs of the file takes the place of packagedDir
+	temporaryDir    string             // the data directory of a temporary broker; empty for any other
+	container       kafkaenv.Container // what readFile has found in the environment
 }
 
 // The defaults of a standalone broker, for the help text; the configuration's tables have the same.
@@ -111,7 +114,7 @@ func (o *serverOptions) flagSet() *pflag.FlagSet {
 	fs.Var(&o.networkBytes, "network-bytes", "memory for requests and responses, over all connections (0: based on the machine and socket.request.max.bytes)")
 	fs.Var(&o.walBytes, "wal-bytes", "disk space for the WAL, over all shards; limits what a restart must read (0: based on the disk's size)")
 	fs.StringVar(&o.walDir, "wal-dir", "", "directory for the WAL on a separate disk; the WAL is moved there at startup; pass the data directory to move it back (default: its current place)")
-	fs.StringVar(&o.guardDir, "guard-dir", "", "directory on the system disk for a marker file; once the broker has run, it refuses to start with an empty data directory, such as an unmounted disk")
+	fs.StringVar(&o.guardDir, "guard-dir", "", "directory on the system disk for notes of the data that the broker has served; it then refuses an empty or other data directory; \"\" for none (default: ~/.local/state/millrace, and it refuses only if the file system has changed)")
 	fs.StringVar(&o.tier, "tier", "", "`URL` of the store for tiered topics: s3://BUCKET/PREFIX, with ?endpoint=URL for other servers than Amazon's, or file:///PATH")
 	fs.Var(&o.shutdownTimeout, "shutdown-timeout", "time limit for a graceful shutdown, after which the process exits anyway")
 	o.set = cli.WithEnvironment(fs)
@@ -141,7 +144,7 @@ type plan struct {
 	store      *store.Watched    // nil without tiered storage
 	adminHosts []string          // see admin.Server.AllowHosts
 	tokenFile  string            // see admin.Server.AllowTokens
-	guardDir   string            // see checkGuard; "" for none
+	guard      *guard.Guard      // nil for none
 	// secured protects the admin address, and requires a protected cluster port; see config.Secured.
 	secured bool
 	// tlsBetweenNodes is the line of the file that requires TLS on the cluster port, or empty.
@@ -153,6 +156,7 @@ type plan struct {
 	certificates map[string]time.Time
 	// adminPassword is for the user admin, if there is no user yet; empty: none is added.
 	adminPassword string
+	clientUsers   []kafkaenv.User // get their passwords at each start
 	users         Users
 	release       string
 	// stopWait is how long a node that was asked to stop may wait for its turn.
@@ -230,7 +234,7 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err != nil {
 		return nil, cli.Usage(file.Locate(err))
 	}
-	p.config, p.adminHosts, p.adminRecords, p.guardDir = c, o.adminHosts, o.adminRecords, o.guardDir
+	p.config, p.adminHosts, p.adminRecords = c, o.adminHosts, o.adminRecords
 	p.secured, p.tlsBetweenNodes = config.Secured(values), file.TLSBetweenNodes()
 	if err := p.useTokenFile(o.tokenFile); err != nil {
 		return nil, err
@@ -244,6 +248,9 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 	if err := p.checkRoles(file); err != nil {
 		return nil, err
 	}
+	if err := p.checkVolume(file); err != nil {
+		return nil, err
+	}
 	if err := p.size(c, cores); err != nil {
 		return nil, err
 	}
@@ -251,6 +258,9 @@ func (o *serverOptions) planOver(complete func(p *plan, values map[string]string
 		return nil, err
 	}
 	p.warnOfJAASFile(os.Getenv)
+	if p.hasSASL() {
+		p.clientUsers = o.container.Users
+	}
 	if p.certificates, err = listener.CertificateExpiry(c, p.listeners); err != nil {
 		return nil, cli.Usage(file.Locate(err))
 	}

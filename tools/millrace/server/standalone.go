@@ -20,10 +20,13 @@ func (s *Commands) Standalone(group string) *cobra.Command {
 	return cmd
 }
 
-// RunStandalone runs one broker until the context of cmd ends.
+// RunStandalone runs one broker until the context of cmd ends. For the root command in the image, Kafka's variables may make it a node.
 func (s *Commands) RunStandalone(cmd *cobra.Command) error {
 	if s.temporary {
 		return s.runTemporary(cmd)
+	}
+	if inImage() && !cmd.HasParent() {
+		return s.runContainer(cmd)
 	}
 	p, err := s.options.plan()
 	if err != nil {

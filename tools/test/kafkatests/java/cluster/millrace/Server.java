@@ -147,6 +147,7 @@ final class Server {
         command.addAll(flags);
         ProcessBuilder builder = new ProcessBuilder(command);
         builder.environment().keySet().removeIf(name -> name.startsWith("MILLRACE_"));
+        builder.environment().put("MILLRACE_GUARD_DIR", ""); // no notes in the user's state directory
         builder.redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()));
         logStart = Files.exists(log) ? (int) Files.size(log) : 0;
         process = builder.start();
