@@ -181,7 +181,7 @@ func TestStoppedLeaderIsFollowedByWhoComesBack(t *testing.T) {
 	}
 	b := f.Broker(1)
 	asked := []recovery.Question{{Topic: b.Meta.Image().Topic("t").ID, Confirms: true}}
-	if l := (recovery.Responder{Dirs: b.Dirs, Partitions: b.Partitions}).Respond(asked).Logs[0]; l.Intact {
+	if l := recovery.Respond(b.Dirs, b.Partitions, asked).Logs[0]; l.Intact {
 		t.Errorf("the stopped one offers its log: %+v", l)
 	}
 	f.Start(nil, 2)

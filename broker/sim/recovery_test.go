@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"flag"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -71,10 +72,10 @@ func (p process) survey(_ context.Context, s *recovery.Survey) {
 	}
 	p.await(func(done func()) {
 		finish := func() { over = true; done() }
-		for _, id := range s.Brokers() {
+		for _, id := range slices.Sorted(maps.Keys(s.Questions)) {
 			o := n.w.node(id)
 			n.w.net.send(n, o, func() {
-				resp := recovery.Responder{Dirs: o.store, Partitions: o.set}.Respond(s.Questions[id])
+				resp := recovery.Respond(o.store, o.set, s.Questions[id])
 				n.w.ambush(n, o)
 				n.w.net.send(o, n, func() {
 					if n.inc != p.inc || over {

@@ -24,8 +24,8 @@ type Options struct {
 	Clock  func() time.Duration
 	Logger *slog.Logger
 	// Choose sets the Leader of unclean elections to the UncleanCandidate that lacks the fewest records, according to the live
-	// replicas. It reports whether all of them answered. If Choose is nil, the last leader is elected, or else the
-	// first live replica. Choose withdraws an election by clearing its Unclean.
+	// replicas. It reports whether all of them answered. If Choose is nil, the first candidate is elected.
+	// Choose withdraws an election by clearing its Unclean.
 	Choose func(ctx context.Context, unclean []raft.Election) (all bool)
 	// Damaged reports whether a replica is known to be damaged, so that a leadership does not return to it. It must not block, and may be nil.
 	Damaged func(node int32, topic raft.UUID, partition int32) bool

@@ -318,10 +318,11 @@ func (c *Core) scan(now time.Duration, m *raft.Image, epoch uint64) (out []Decis
 					c.offline[id] = leaderless{p.LeaderEpoch, now}
 				}
 				if now-c.offline[id].since >= c.c.UncleanAfter && (m.MayBeUnclean(t) || disabledrules.UncleanElection) {
-					var ok bool
-					if e.Leader, ok = uncleanDefault(m, p); !ok {
+					first := slices.IndexFunc(p.Replicas, func(id int32) bool { return UncleanCandidate(m, p, id) })
+					if first < 0 {
 						break
 					}
+					e.Leader = p.Replicas[first] // Options.Choose replaces it, unless no replica describes an intact log
 					if len(unclean.Partitions) == uncleanAtOnce {
 						c.scanSoon = true
 						break

@@ -25,21 +25,6 @@ func Partial(p *raft.Partition, id int32) bool {
 	return slices.Contains(p.Refilling, id) && !disabledrules.ElectPartialCopy
 }
 
-// uncleanDefault returns the Leader of an unclean election whose candidates do not report their logs. It returns false if the
-// partition has no candidate.
-func uncleanDefault(m *raft.Image, p *raft.Partition) (leader int32, ok bool) {
-	leader = raft.NoBroker
-	for _, id := range p.Replicas {
-		if UncleanCandidate(m, p, id) && (leader == raft.NoBroker || Partial(p, leader) && !Partial(p, id)) {
-			leader = id
-		}
-	}
-	if leader != raft.NoBroker && len(p.Adding)+len(p.Refilling) == 0 {
-		return raft.NoBroker, true // an election that names no leader admits every live replica, and prefers the last leader
-	}
-	return leader, leader != raft.NoBroker
-}
-
 func uncleanDecision(m *raft.Image, cmd raft.ElectLeaders) Decision {
 	var lossy []string
 	for _, e := range cmd.Partitions {

@@ -264,7 +264,7 @@ func TestUncleanElectionOfATopicTakesWhoLacksLeast(t *testing.T) {
 			if !asked.Swap(true) {
 				return recovery.Response{}, errors.New("not now")
 			}
-			return recovery.Responder{Dirs: b.Dirs, Partitions: b.Partitions}.Respond(questions), nil
+			return recovery.Respond(b.Dirs, b.Partitions, questions), nil
 		})
 	admin := kadm.NewClient(f.Client(1))
 	if _, err := admin.AlterTopicConfigs(testcluster.Context(t), []kadm.AlterConfig{{Name: "unclean.leader.election.enable", Value: kadm.StringPtr("true")}}, "a"); err != nil {

@@ -28,7 +28,7 @@ func (n *node) serveOlderCalls() {
 		for i, p := range places {
 			questions[i] = recovery.Question{Topic: p.Topic, Partition: p.Partition, Confirms: true}
 		}
-		return encodeLogEnds(n.responder().Respond(questions).Logs), err
+		return encodeLogEnds(recovery.Respond(n.dirs, n.partitions(), questions).Logs), err
 	})
 }
 

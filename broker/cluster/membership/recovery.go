@@ -30,7 +30,6 @@ type recoveries struct {
 	agent    recovery.Agent
 	describe calls.Method[[]recovery.Question, recovery.Response] // also calls this broker
 	waiting  atomic.Pointer[ComparisonWait]
-	rounds   chan struct{} // gets a value after each round, if it has room
 	lines    logging.Limiter
 }
 
@@ -41,17 +40,12 @@ func (n *node) openRecoveries() {
 	if n.o.Cluster != nil {
 		r.agent.Patience = cmp.Or(n.o.Cluster.ComparePatience, recovery.Patience)
 	}
-	r.rounds = make(chan struct{}, 1)
 	r.describe = compareMethod.Serve(n.meta, func(_ context.Context, _ transport.Identity, questions []recovery.Question) (recovery.Response, error) {
 		if len(questions) > recovery.QuestionsMax {
 			return recovery.Response{}, errLogPlaces
 		}
-		return n.responder().Respond(questions), nil
+		return recovery.Respond(n.dirs, n.partitions(), questions), nil
 	})
-}
-
-func (n *node) responder() recovery.Responder {
-	return recovery.Responder{Dirs: n.dirs, Partitions: n.partitions()}
 }
 
 // partitions returns nil before the first image is applied.
@@ -62,33 +56,36 @@ func (n *node) partitions() *replica.Set {
 	return n.o.Partitions()
 }
 
-// keepRecovering makes the verdicts for the replicas of this broker that are recovering, until ctx ends.
+// keepRecovering makes the verdicts for the replicas of this broker that are recovering. It returns after the first round, so that the
+// first clients find leaders, and goes on in the background.
 func (n *node) keepRecovering(ctx context.Context) {
-	r := &n.recoveries
-	for {
-		var again <-chan time.Time
-		began := time.Now()
-		out, busy, err := r.agent.Round(ctx, n.o.Partitions())
-		if err != nil {
-			n.o.Fail(fmt.Errorf("metadata could not be applied: %w", err))
-			return
+	again := n.recoveryRound(ctx)
+	n.o.Go(func(ctx context.Context) {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-n.o.Partitions().CandidatesPoke():
+			case <-again:
+			}
+			again = n.recoveryRound(ctx)
 		}
-		n.logVerdicts(out)
-		if n.noteWaits(out); busy {
-			n.awaitVerdicts(ctx)
-			again = time.After(max(recoverAgain, time.Since(began)))
-		}
-		select {
-		case r.rounds <- struct{}{}:
-		default:
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.o.Partitions().CandidatesPoke():
-		case <-again:
-		}
+	})
+}
+
+// recoveryRound returns the timer of the next round, or nil if no replica is recovering.
+func (n *node) recoveryRound(ctx context.Context) <-chan time.Time {
+	began := time.Now()
+	out, busy, err := n.recoveries.agent.Round(ctx, n.o.Partitions())
+	if err != nil {
+		n.o.Fail(fmt.Errorf("metadata could not be applied: %w", err))
 	}
+	n.logVerdicts(out)
+	if n.noteWaits(out); !busy || err != nil {
+		return nil
+	}
+	n.awaitVerdicts(ctx)
+	return time.After(max(recoverAgain, time.Since(began)))
 }
 
 // WaitingLeaders implements Member.
@@ -97,23 +94,6 @@ func (n *node) WaitingLeaders() int {
 		return w.Count
 	}
 	return 0
-}
-
-// awaitFirstRound returns when the replicas that were elected at the unfencing have been through a round, so that the first clients
-// find leaders.
-func (n *node) awaitFirstRound(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, compareMethod.Timeout)
-	defer cancel()
-	for n.recoveries.waiting.Load() == nil {
-		if _, candidates := n.o.Partitions().Candidates(); len(candidates) == 0 {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.recoveries.rounds:
-		}
-	}
 }
 
 // askReplicas is recovery.Agent.Ask.

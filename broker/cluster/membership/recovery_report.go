@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"fmt"
 
 	"millrace/broker/cluster/recovery"
@@ -9,42 +8,30 @@ import (
 	"millrace/raft"
 )
 
+// verdictLines are the log's messages for the verdicts that end a recovery with some risk.
+var verdictLines = map[raft.Action]string{
+	raft.Lead:           "no other replica that could have all records has returned in time: this broker leads with its own records, and any that its disk has lost in the crash are given up",
+	raft.ElectAnother:   "other replicas have records that this broker lacks, and get the lead",
+	raft.AcceptLoss:     "all in-sync replicas of partitions with write.caching have crashed or are given up: these go on with the longest log, and lose any records that were only in memory",
+	raft.ElectUncleanly: "UNCLEAN election after a crash: partitions go on without replicas that may have more acknowledged records",
+}
+
 // logVerdicts logs the verdicts after which a partition has another leader than its candidate, or may lack records.
 func (n *node) logVerdicts(out []recovery.Outcome) {
-	var passed, unwitnessed, lost, unclean logging.Names
+	var names [raft.ElectUncleanly + 1]logging.Names
 	for _, o := range out {
-		name := func() string {
-			text := fmt.Sprintf("%s-%d (from offset %d on broker %d", o.Topic, o.Partition, o.End, o.Broker)
-			if len(o.Nodes) > 0 {
-				text += fmt.Sprintf(", without %v", o.Nodes)
-			}
-			return text + ")"
-		}
-		switch {
-		case o.Action == raft.AcceptLoss:
-			lost.Add(name)
-		case o.Action == raft.ElectUncleanly:
-			unclean.Add(name)
-		case o.Action == raft.ElectAnother:
-			passed.Add(name)
-		}
-		if (o.Action == raft.Lead || o.Action == raft.ElectAnother) && len(o.Nodes) > 0 && !n.recoveries.agent.CleanStop {
-			unwitnessed.Add(name)
+		if o.Action > raft.Lead || o.Action == raft.Lead && len(o.Nodes) > 0 && !n.recoveries.agent.CleanStop {
+			names[o.Action].Add(func() string {
+				return fmt.Sprintf("%s-%d (from offset %d on broker %d, without %v)", o.Topic, o.Partition, o.End, o.Broker, o.Nodes)
+			})
 		}
 	}
-	if lost.Len() > 0 {
-		n.log.Warn("all in-sync replicas of partitions with write.caching have crashed or are given up: these go on with the longest log, and lose any records that were only in memory",
-			"partitions", lost.String())
-	}
-	if unclean.Len() > 0 {
-		n.log.Warn("UNCLEAN election after a crash: partitions go on without replicas that may have more acknowledged records", "partitions", unclean.String())
-	}
-	if passed.Len() > 0 {
-		n.log.Info("other replicas have records that this broker lacks, and get the lead", "partitions", passed.String())
-	}
-	if unwitnessed.Len() > 0 {
-		n.log.Warn("no other replica that could have all records has returned in time: this broker leads with its own records, and any that its disk has lost in the crash are given up",
-			"partitions", unwitnessed.String())
+	for action, line := range verdictLines {
+		if list := &names[action]; list.Len() > 0 && action == raft.ElectAnother {
+			n.log.Info(line, "partitions", list.String())
+		} else if list.Len() > 0 {
+			n.log.Warn(line, "partitions", list.String())
+		}
 	}
 }
 
@@ -104,37 +91,4 @@ func countWaiting(img *raft.Image, s *PartitionSummary, nodes map[int32]*NodeSta
 		}
 		n.Comparing = waits[id]
 	}
-}
-
-// EndedWait is a partition that goes on without some of its replicas.
-type EndedWait struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	// Leader is the node with the longest log, and End the offset from which the partition goes on.
-	Leader  int32   `json:"leader"`
-	End     int64   `json:"end"`
-	Without []int32 `json:"without"`
-}
-
-// EndCachingWaits lets all partitions go on that wait for a node because it may have cached records which the other replicas have lost.
-// It returns them. With dryRun it changes nothing.
-func (o *Operator) EndCachingWaits(ctx context.Context, dryRun bool) ([]EndedWait, error) {
-	if o.alone != nil {
-		return nil, o.alone
-	}
-	img, err := o.meta.Latest(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var places []LogPlace
-	for _, t := range img.SortedTopics() {
-		for i := range t.Partitions.Len() {
-			places = append(places, LogPlace{t.ID, int32(i)})
-		}
-	}
-	ended := []EndedWait{}
-	for _, v := range o.endWaits(ctx, places, recovery.CommandedForCaching, dryRun) {
-		ended = append(ended, EndedWait{v.Topic, v.Partition, v.Broker, v.End, v.Nodes})
-	}
-	return ended, ctx.Err()
 }

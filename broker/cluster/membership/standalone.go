@@ -77,8 +77,7 @@ func (s *standalone) Register(ctx context.Context, advertised []raft.Listener) (
 // Enter implements Member.
 func (s *standalone) Enter(ctx context.Context) error {
 	s.keepDirectories(ctx)
-	s.o.Go(s.keepRecovering)
-	s.awaitFirstRound(ctx)
+	s.keepRecovering(ctx)
 	return nil
 }
 

@@ -162,7 +162,6 @@ func (c *clustered) Enter(ctx context.Context) error {
 		Status: c.sessionStatus, Patience: config.BrokerSessionTimeout(c.o.Config),
 	})
 	c.o.Go(c.keepISR)
-	c.o.Go(c.keepRecovering)
 	c.o.Go(c.watchDisks)
 	c.o.Go(c.moveVotes)
 	done := c.waitingFor("the controller to unfence this broker")
@@ -177,7 +176,7 @@ func (c *clustered) Enter(ctx context.Context) error {
 			if err := c.o.AwaitApplied(ctx, img.Index); err != nil {
 				return err
 			}
-			c.awaitFirstRound(ctx)
+			c.keepRecovering(ctx)
 			c.watchRejoin()
 			warnOfSettings(c.log, c.o.File, img)
 			c.o.Go(c.logStanding)

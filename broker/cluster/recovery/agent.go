@@ -35,14 +35,12 @@ type Agent struct {
 	since map[*replica.Partition]time.Time // when each candidate of the last round was elected
 }
 
-// Outcome is a verdict that waits, or that the metadata has applied.
+// Outcome is a verdict, with what an operator needs to know about it.
 type Outcome struct {
 	raft.Verdict
 	Topic string
-	// End is that of the log of Verdict.Broker.
-	End int64
-	// Left is the time until the candidate's patience ends.
-	Left time.Duration
+	End   int64         // of the log of Verdict.Broker
+	Left  time.Duration // until the candidate's patience ends
 }
 
 // Round takes one step for each replica of this broker that is recovering, and reports whether there was any. It blocks like
@@ -63,19 +61,36 @@ func (a *Agent) Round(ctx context.Context, partitions *replica.Set) (out []Outco
 	}
 	s := newSurvey(img)
 	for _, p := range candidates {
-		a.include(s, p, now)
+		a.include(s, p, now.Sub(a.since[p]))
 	}
 	if a.Ask(ctx, s); ctx.Err() != nil {
 		return nil, false, nil
 	}
-	out, err = a.conclude(ctx, s, partitions)
-	return out, true, err
+	var verdicts []raft.Verdict
+	for _, e := range s.entries {
+		d := Decide(&e.Case)
+		if d.Start > e.candidate.Log().LogStartOffset() && !disabledrules.CompareEndsOnly {
+			if err := e.candidate.AdoptLogStart(d.Start); err != nil {
+				return nil, true, err
+			}
+		}
+		if verdicts = append(verdicts, d.Verdict(img, e.key)); d.Action.Waits() {
+			out = append(out, s.outcome(d.Verdict(img, e.key)))
+		}
+	}
+	var verified []*replica.Partition
+	for _, v := range a.propose(ctx, img, verdicts) {
+		if out = append(out, s.outcome(v)); v.Action == raft.Lead {
+			verified = append(verified, s.entryOf(v).candidate)
+		}
+	}
+	return out, true, partitions.Verify(verified)
 }
 
 // include adds a candidate to a survey.
-func (a *Agent) include(s *Survey, p *replica.Partition, now time.Time) {
+func (a *Agent) include(s *Survey, p *replica.Partition, waited time.Duration) {
 	e, own := s.include(dirs.KeyOf(p.Log()), InTime), new(describe(p.Log(), true))
-	e.candidate, e.EpochEnds, e.Verified = p, p.Log().EndOffsetForEpoch, p.Verified()
+	e.candidate, e.EpochEnds, e.Verified, e.left = p, p.Log().EndOffsetForEpoch, p.Verified(), a.Patience-waited
 	for i, id := range e.Partition.Replicas {
 		if id == e.Partition.Elected() {
 			e.Logs[i] = own
@@ -83,96 +98,48 @@ func (a *Agent) include(s *Survey, p *replica.Partition, now time.Time) {
 			s.ask(id, e, own)
 		}
 	}
-	switch waited := now.Sub(a.since[p]); {
-	case s.img.MayBeUnclean(s.img.TopicByID(p.TopicID)) && waited >= min(a.Patience, uncleanPatience):
+	unclean := s.img.MayBeUnclean(s.img.TopicByID(p.TopicID))
+	if unclean {
+		e.left = min(e.left, uncleanPatience-waited)
+	}
+	if e.left <= 0 && unclean {
 		e.Urgency = Unclean
-	case waited >= a.patience(e):
-		e.Urgency = Overdue
+	} else if e.left <= 0 || a.CleanStop && !own.InDoubt {
+		e.Urgency, e.left = Overdue, 0
 	}
 }
 
-// patience returns how long a candidate waits for a witness.
-func (a *Agent) patience(e *entry) time.Duration {
-	switch {
-	case a.CleanStop && !e.log(e.Partition.Elected()).InDoubt:
-		return 0
-	case e.Image.MayBeUnclean(e.Image.TopicByID(e.key.Topic)):
-		return min(a.Patience, uncleanPatience)
-	}
-	return a.Patience
-}
-
-// conclude decides all partitions of a survey, and proposes the verdicts. The next round repeats those that have failed. partitions
-// may be nil if the survey has no candidate.
-func (a *Agent) conclude(ctx context.Context, s *Survey, partitions *replica.Set) (out []Outcome, err error) {
-	var verdicts []raft.Verdict
-	var entries []*entry // parallel to verdicts
-	for _, e := range s.entries {
-		d := Decide(&e.Case)
-		if e.candidate == nil && d.Action.Waits() {
-			continue
-		}
-		if e.candidate != nil && d.Start > e.candidate.Log().LogStartOffset() && !disabledrules.CompareEndsOnly {
-			if err := e.candidate.AdoptLogStart(d.Start); err != nil {
-				return nil, err
-			}
-		}
-		v := d.Verdict(s.img, e.key)
-		if verdicts, entries = append(verdicts, v), append(entries, e); v.Action.Waits() {
-			out = append(out, a.outcome(e, v))
-		}
-	}
-	for _, proposal := range Proposals(s.img, verdicts) {
-		items, failed := a.Propose(ctx, proposal.Command)
-		if failed != nil {
+// propose returns the verdicts other than waits that the metadata has applied. The next round repeats the others.
+func (a *Agent) propose(ctx context.Context, img *raft.Image, verdicts []raft.Verdict) (applied []raft.Verdict) {
+	for _, p := range Proposals(img, verdicts) {
+		items, err := a.Propose(ctx, p.Command)
+		if err != nil {
 			break
 		}
-		var verified []*replica.Partition
-		for n, i := range proposal.Verdicts {
-			if i < 0 || items[n].Code != raft.OK || verdicts[i].Action.Waits() {
-				continue
-			}
-			if out = append(out, a.outcome(entries[i], verdicts[i])); verdicts[i].Action == raft.Lead {
-				verified = append(verified, entries[i].candidate)
-			}
-		}
-		if len(verified) > 0 {
-			if err := partitions.Verify(verified); err != nil {
-				return out, err
+		for i, v := range p.Verdicts {
+			if items[i].Code == raft.OK && !v.Action.Waits() {
+				applied = append(applied, v)
 			}
 		}
 	}
-	return out, nil
-}
-
-// Verdict returns a decision about a partition of an image in the form of the metadata.
-func (d Decision) Verdict(img *raft.Image, k dirs.Key) raft.Verdict {
-	return raft.Verdict{
-		TopicID: k.Topic, Partition: k.Partition, PartitionEpoch: img.TopicByID(k.Topic).Partition(k.Partition).PartitionEpoch,
-		Action: d.Action, Broker: d.Broker, BrokerEpoch: img.Broker(d.Broker).Epoch, Nodes: d.Nodes,
-	}
-}
-
-func (a *Agent) outcome(e *entry, v raft.Verdict) Outcome {
-	o := Outcome{Verdict: v, Topic: e.Image.TopicByID(v.TopicID).Name, End: e.log(v.Broker).End}
-	if e.candidate != nil {
-		o.Left = max(0, a.since[e.candidate].Add(a.patience(e)).Sub(a.Now()))
-	}
-	return o
+	return applied
 }
 
 // EndWaits lets partitions of an image go on without the replicas that their candidates wait for, as far as an operator's urgency allows
 // that. It returns those that do. With dryRun it returns those that would.
 func (a *Agent) EndWaits(ctx context.Context, img *raft.Image, keys []dirs.Key, u Urgency, dryRun bool) (out []Outcome) {
 	s := a.surveyServing(ctx, img, keys, u)
-	if !dryRun {
-		out, _ = a.conclude(ctx, s, nil) // only a candidate's log can fail
-		return out
-	}
+	var verdicts []raft.Verdict
 	for _, e := range s.entries {
 		if d := Decide(&e.Case); !d.Action.Waits() {
-			out = append(out, a.outcome(e, d.Verdict(img, e.key)))
+			verdicts = append(verdicts, d.Verdict(img, e.key))
 		}
+	}
+	if !dryRun {
+		verdicts = a.propose(ctx, img, verdicts)
+	}
+	for _, v := range verdicts {
+		out = append(out, s.outcome(v))
 	}
 	return out
 }
@@ -196,7 +163,7 @@ func (a *Agent) Choose(ctx context.Context, img *raft.Image, list []raft.Electio
 			elections[i].Leader = d.Broker
 		}
 	}
-	return s.complete()
+	return s.responded == len(s.Questions)
 }
 
 // surveyServing asks the serving replicas of some partitions.

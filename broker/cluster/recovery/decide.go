@@ -3,6 +3,7 @@ package recovery
 import (
 	"slices"
 
+	"millrace/engine/dirs"
 	"millrace/internal/disabledrules"
 	"millrace/raft"
 	"millrace/raft/controller"
@@ -46,6 +47,14 @@ type Decision struct {
 	Nodes  []int32
 	// Start is the offset below which the candidate must delete its records before it leads, because a witness has.
 	Start int64
+}
+
+// Verdict returns a decision about a partition of an image in the form of the metadata.
+func (d Decision) Verdict(img *raft.Image, k dirs.Key) raft.Verdict {
+	return raft.Verdict{
+		TopicID: k.Topic, Partition: k.Partition, PartitionEpoch: img.TopicByID(k.Topic).Partition(k.Partition).PartitionEpoch,
+		Action: d.Action, Broker: d.Broker, BrokerEpoch: img.Broker(d.Broker).Epoch, Nodes: d.Nodes,
+	}
 }
 
 // Decide returns the next step of a partition that needs a leader. It is a pure function.
@@ -183,7 +192,8 @@ func (c *Case) electUncleanly() Decision {
 	}
 	winner := c.greatest(described)
 	missing := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return described(id) || !counts(id) })
-	if c.Urgency != Commanded && controller.Partial(p, winner) && len(missing) > 0 {
+	partial := controller.Partial(p, winner) || winner == raft.NoBroker && len(p.Refilling) > 0
+	if c.Urgency != Commanded && partial && len(missing) > 0 {
 		return Decision{Action: raft.WaitForCommitted, Broker: raft.NoBroker, Nodes: missing}
 	}
 	return Decision{Action: raft.ElectUncleanly, Broker: winner, Nodes: missing}

@@ -144,14 +144,15 @@ func TestUncleanElection(t *testing.T) {
 		urgency Urgency
 		want    int32
 	}{
-		"the epoch counts before the end":   {[]*Log{at(4, 1000), at(5, 10), at(5, 11)}, Unclean, 3},
-		"no log is intact":                  {[]*Log{nil, {}, nil}, Unclean, raft.NoBroker},
-		"the partial copy is alone":         {[]*Log{nil, at(0, 20), nil}, Unclean, withdrawn},
-		"an operator asks for it":           {[]*Log{nil, at(0, 20), nil}, Commanded, 2},
-		"a complete replica has more":       {[]*Log{nil, at(0, 20), at(0, 90)}, Unclean, 3},
-		"a complete replica has as much":    {[]*Log{nil, at(0, 90), at(0, 90)}, Unclean, 3},
-		"a complete replica has less":       {[]*Log{nil, at(0, 90), at(0, 20)}, Unclean, withdrawn},
-		"the former leader has lost it all": {[]*Log{at(0, 0), at(0, 90), at(0, 20)}, Unclean, 2},
+		"the epoch counts before the end":     {[]*Log{at(4, 1000), at(5, 10), at(5, 11)}, Unclean, 3},
+		"no log is intact":                    {[]*Log{nil, {}, nil}, Commanded, raft.NoBroker},
+		"no log is known, and one is partial": {[]*Log{nil, nil, nil}, Unclean, withdrawn},
+		"the partial copy is alone":           {[]*Log{nil, at(0, 20), nil}, Unclean, withdrawn},
+		"an operator asks for it":             {[]*Log{nil, at(0, 20), nil}, Commanded, 2},
+		"a complete replica has more":         {[]*Log{nil, at(0, 20), at(0, 90)}, Unclean, 3},
+		"a complete replica has as much":      {[]*Log{nil, at(0, 90), at(0, 90)}, Unclean, 3},
+		"a complete replica has less":         {[]*Log{nil, at(0, 90), at(0, 20)}, Unclean, withdrawn},
+		"the former leader has lost it all":   {[]*Log{at(0, 0), at(0, 90), at(0, 20)}, Unclean, 2},
 	} {
 		p := &raft.Partition{Replicas: []int32{1, 2, 3}, Leader: raft.NoLeader, Refilling: []int32{2}}
 		got := Decide(&Case{Image: testimage.New(t).Image, Partition: p, Logs: c.logs, Urgency: c.urgency})

@@ -1,7 +1,7 @@
 // Package recovery chooses the leader of a partition whose replicas may have lost records. docs/internals/recovery.md explains the
 // protocol, and package model explores it.
 //
-//	replica.Set.Candidates ──> Survey ── Question ──> replicas: Responder.Respond
+//	replica.Set.Candidates ──> Survey ── Question ──> replicas: Respond
 //	an operator, the controller ─┘ │ <─── Log ───────────┘
 //	                             Decide ──> raft.Verdict ──> Proposals ──> the metadata
 //

@@ -6,33 +6,25 @@ import (
 	"millrace/engine/dirs"
 )
 
-// Responder describes the logs of one broker.
-type Responder struct {
-	Dirs *dirs.Dirs
-	// Partitions is nil until the broker has applied an image with its registration.
-	Partitions *replica.Set
-}
-
-// Respond returns the Response to the questions of one call.
-func (r Responder) Respond(questions []Question) Response {
-	resp := Response{Logs: make([]Log, len(questions))}
-	if r.Partitions != nil {
-		resp.BrokerEpoch = r.Partitions.BrokerEpoch()
+// Respond returns a broker's Response to the questions of one call. partitions is nil until it has applied an image with its registration.
+func Respond(d *dirs.Dirs, partitions *replica.Set, questions []Question) (resp Response) {
+	if partitions != nil {
+		resp.BrokerEpoch = partitions.BrokerEpoch()
 	}
-	for i, q := range questions {
-		resp.Logs[i] = r.describe(q)
+	for _, q := range questions {
+		resp.Logs = append(resp.Logs, answer(d, partitions, q))
 	}
 	return resp
 }
 
-func (r Responder) describe(q Question) Log {
-	log := r.Dirs.Log(q.Topic, q.Partition)
+func answer(d *dirs.Dirs, partitions *replica.Set, q Question) Log {
+	log := d.Log(q.Topic, q.Partition)
 	if log == nil {
-		return Log{Offline: r.Dirs.Has(dirs.Key{Topic: q.Topic, Partition: q.Partition})}
+		return Log{Offline: d.Has(dirs.Key{Topic: q.Topic, Partition: q.Partition})}
 	}
 	var p *replica.Partition
-	if r.Partitions != nil {
-		if t := r.Partitions.TopicByID(q.Topic); t != nil {
+	if partitions != nil {
+		if t := partitions.TopicByID(q.Topic); t != nil {
 			p = t.Partition(q.Partition)
 		}
 	}

@@ -1,8 +1,8 @@
 package recovery
 
 import (
-	"maps"
 	"slices"
+	"time"
 
 	"millrace/broker/replica"
 	"millrace/engine/dirs"
@@ -15,10 +15,12 @@ type Survey struct {
 	// Questions has the questions for each broker.
 	Questions map[int32][]Question
 
-	img     *raft.Image
-	entries []*entry
-	asked   map[int32][]*entry // parallel to Questions
-	pending map[int32]bool     // live brokers that have neither responded nor failed
+	img       *raft.Image
+	entries   []*entry
+	byKey     map[dirs.Key]*entry
+	asked     map[int32][]*entry // parallel to Questions
+	pending   map[int32]bool     // live brokers that have neither responded nor failed
+	responded int                // brokers
 }
 
 // entry is one partition in a survey.
@@ -26,17 +28,18 @@ type entry struct {
 	Case
 	key       dirs.Key
 	candidate *replica.Partition // nil unless the partition's elected replica asks
+	left      time.Duration      // of its patience
 }
 
 func newSurvey(img *raft.Image) *Survey {
-	return &Survey{Questions: map[int32][]Question{}, img: img, asked: map[int32][]*entry{}, pending: map[int32]bool{}}
+	return &Survey{Questions: map[int32][]Question{}, img: img, byKey: map[dirs.Key]*entry{}, asked: map[int32][]*entry{}, pending: map[int32]bool{}}
 }
 
 // include adds a partition of the survey's image.
 func (s *Survey) include(k dirs.Key, u Urgency) *entry {
 	p := s.img.TopicByID(k.Topic).Partition(k.Partition)
 	e := &entry{Case: Case{Image: s.img, Partition: p, Logs: make([]*Log, len(p.Replicas)), Urgency: u}, key: k}
-	s.entries = append(s.entries, e)
+	s.entries, s.byKey[k] = append(s.entries, e), e
 	return e
 }
 
@@ -48,9 +51,6 @@ func (s *Survey) ask(broker int32, e *entry, own *Log) {
 	}
 }
 
-// Brokers returns the keys of Questions in ascending order.
-func (s *Survey) Brokers() []int32 { return slices.Sorted(maps.Keys(s.Questions)) }
-
 // Add takes a broker's response to all its questions. A response of another length, such as the zero value, means that the call has failed.
 //
 // A replica whose disk is offline has not responded, because that disk may return with its records, like a node.
@@ -60,6 +60,7 @@ func (s *Survey) Add(broker int32, resp Response) {
 	if len(resp.Logs) != len(s.asked[broker]) || known == nil {
 		return
 	}
+	s.responded++
 	for i, e := range s.asked[broker] {
 		l := &resp.Logs[i]
 		if l.starting = resp.BrokerEpoch != known.Epoch; l.starting && e.candidate == nil {
@@ -84,12 +85,10 @@ func (s *Survey) Ready() bool {
 	})
 }
 
-// complete reports whether every replica that was asked has described its log.
-func (s *Survey) complete() bool {
-	for broker, entries := range s.asked {
-		if !slices.ContainsFunc(entries, func(e *entry) bool { return e.log(broker) != nil }) {
-			return false
-		}
-	}
-	return true
+func (s *Survey) entryOf(v raft.Verdict) *entry {
+	return s.byKey[dirs.Key{Topic: v.TopicID, Partition: v.Partition}]
+}
+
+func (s *Survey) outcome(v raft.Verdict) Outcome {
+	return Outcome{v, s.img.TopicByID(v.TopicID).Name, s.entryOf(v).log(v.Broker).End, s.entryOf(v).left}
 }
