@@ -37,6 +37,9 @@ const (
 	attrTransactional = 0x10
 	attrControl       = 0x20
 	attrDeleteHorizon = 0x40
+
+	// attrForeign are the bits that no producer's batch may keep: the delete horizon, and those that have no meaning yet.
+	attrForeign = ^int16(attrDeleteHorizon - 1)
 )
 
 // NoProducerID, NoSequence and NoTimestamp mark absent fields.
@@ -224,6 +227,16 @@ func (h *Header) CheckProduced() error {
 		return fmt.Errorf("%w: transactional batch without a producer id", ErrRecord)
 	}
 	return nil
+}
+
+// HasForeignAttributes reports whether a producer's batch has a delete horizon, which only compaction may set, or an attribute that
+// the format does not define yet.
+func (h *Header) HasForeignAttributes() bool { return h.Attributes&attrForeign != 0 }
+
+// ClearForeignAttributes removes these attributes from the whole batch b, and computes the CRC anew. The records keep their timestamps.
+func ClearForeignAttributes(b []byte) {
+	binary.BigEndian.PutUint16(b[posAttributes:], binary.BigEndian.Uint16(b[posAttributes:])&uint16(^attrForeign))
+	setCRC(b)
 }
 
 // SetBaseOffset writes the base offset. The CRC does not cover it.

@@ -84,10 +84,15 @@ func (b *Batch) fillRules(r *batch.Rules, s *Sender) {
 
 // judge ends the check with the result of the walk over the records.
 func (b *Batch) judge(newest int64, bad []batch.BadRecord, err error) {
-	switch b.done = true; {
-	case err != nil || len(bad) > 0:
+	if b.done = true; err != nil || len(bad) > 0 {
 		b.refuseRecords(bad, err)
-	case !b.topic.LogAppendTime && (newest != b.Header.MaxTimestamp || b.Header.LogAppendTime()):
+		return
+	}
+	if b.Header.HasForeignAttributes() { // a tool that copies whole batches may pass on the delete horizon of its source
+		batch.ClearForeignAttributes(b.Bytes)
+		b.reparse()
+	}
+	if !b.topic.LogAppendTime && (newest != b.Header.MaxTimestamp || b.Header.LogAppendTime()) {
 		// sarama before 1.45.1 leaves out the max timestamp, and kafka-go's Conn writes that of the last record.
 		batch.SetCreateTime(b.Bytes, newest)
 		b.reparse()
