@@ -185,7 +185,7 @@ func (s *sim) batchesOf(e *Engine) map[uint64][]byte {
 func TestRepairEndsEveryDamage(t *testing.T) {
 	t.Parallel()
 	repaired, lost, started := 0, 0, 0
-	eachCheckSeed(t, func(t *testing.T, seed uint64) {
+	for seed := range testseed.Range(t, *checkSeeds) { // all under -short too, because only one in eight cuts a log
 		s := workedSim(t, seed)
 		wholeWAL, spared := seed%2 == 0, ""
 		if wholeWAL {
@@ -227,7 +227,7 @@ func TestRepairEndsEveryDamage(t *testing.T) {
 		}
 		got := s.batchesOf(e)
 		if !wholeWAL {
-			return
+			continue
 		}
 		whole := workedSim(t, seed)
 		if e, err = Open(whole.o); err != nil {
@@ -245,7 +245,7 @@ func TestRepairEndsEveryDamage(t *testing.T) {
 				t.Errorf("seed %d: log %d has lost %d of %d bytes, and nobody has said so\nrot: %v\nproblems: %v\ndone: %v", seed, id, len(want)-len(now), len(want), rotted, rep.Before.Problems, rep.Actions)
 			}
 		}
-	})
+	}
 	t.Logf("%d directories repaired, %d logs cut; %d starts before", repaired, lost, started)
 	if !testseed.Replaying() && (repaired == 0 || lost == 0) {
 		t.Error("nothing was damaged")

@@ -3,6 +3,8 @@ package compat
 import (
 	"bufio"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -46,8 +48,12 @@ func TestClientsGoOnAfterCachedRecordsAreLost(t *testing.T) {
 	admin := kadm.NewClient(clientOf(t, s.addr))
 
 	clients.consume("running")
-	kept := clients.produce(s.addr, "kept", 2, 2)
+	kept := clients.produce(s.addr, "first", 2, 2)
 	clients.awaitCommits(admin, "running", kept)
+	eventually.True(t, "both partitions to acknowledge from memory", func() bool { // they stop doing so while they are idle
+		kept = clients.produce(s.addr, fmt.Sprint("kept", len(kept[shortTopic])), 1, 1)
+		return cachingLogs(t, s.dir) == len(cachingTopics)
+	})
 	disk.SetFaults(powercut.Faults{LieFsync: true})
 	before := clients.produce(s.addr, "lost", 3, 3)
 	commits := clients.awaitCommits(admin, "running", before)
@@ -95,6 +101,15 @@ func TestClientsGoOnAfterCachedRecordsAreLost(t *testing.T) {
 		}
 		t.Logf("%s has told the application: %q", c.name, c.said("notice"))
 	}
+}
+
+// cachingLogs returns how many logs a data directory durably names as acknowledging from memory.
+func cachingLogs(t *testing.T, dir string) int {
+	var ids []uint64
+	must.OK(t, json.Unmarshal(must.Get(os.ReadFile(filepath.Join(dir, "unflushed"))), &ids))
+	folder := must.Get(os.Open(dir))
+	must.OK(t, errors.Join(folder.Sync(), folder.Close()))
+	return len(ids)
 }
 
 // serverOnDisk starts a standalone broker on a disk whose power can be cut.
