@@ -109,11 +109,12 @@ func (r *recovery) replayFile(w *wal.File, limit uint64) (stop bool, err error) 
 		}
 		flushed := max(found.flushed, r.floor)
 		if limit == 0 && (flushed < expected || flushed < r.replay && found.isObsolete(expected, r.replay)) {
-			if found.lsn != 0 || found.torn {
-				r.s.e.report.TornCommits++
-				r.s.e.report.torn, r.s.e.report.behind = expected, found.last
+			if found.lsn == 0 && !found.torn && found.trailer == nil {
+				return true, nil
 			}
-			return true, nil
+			r.s.e.report.TornCommits++
+			r.s.e.report.torn, r.s.e.report.behind = expected, found.last
+			return true, r.warnOfDiscarded(v, w, pos, expected)
 		}
 		// The commit had been flushed, so this is damage. Save what can be proved.
 		pos, expected, err = r.salvage(v, w, pos, expected, limit, problem, found)
@@ -121,6 +122,21 @@ func (r *recovery) replayFile(w *wal.File, limit uint64) (stop bool, err error) 
 			return false, err
 		}
 	}
+}
+
+// warnOfDiscarded names the partitions that lose records with the commits from lsn on, which begin at pos.
+func (r *recovery) warnOfDiscarded(v *format.WALWindow, w *wal.File, pos int64, lsn uint64) error {
+	d, err := v.Discarded(pos, w.Salt(), w.Generation(), lsn)
+	lost := d.Describe(func(id uint64) string {
+		if l := r.logs[id]; l != nil {
+			return fmt.Sprintf("%s-%d", l.topic, l.partition)
+		}
+		return ""
+	})
+	if err == nil && lost != "" && lsn >= r.replay {
+		r.s.e.o.Warn("commit %d at the end of %s is unfinished or damaged, so the broker discards %s", lsn, r.s.walPath(w.Name()), lost)
+	}
+	return err
 }
 
 // flushedUpTo notes that everything up to lsn had been flushed.

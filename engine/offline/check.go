@@ -75,6 +75,8 @@ type CheckReport struct {
 	Problems []Problem    `json:"problems"`
 	Notes    []Problem    `json:"notes"`
 	Logs     []CheckedLog `json:"logs"`
+	// Discards says that a note names records at the end of a WAL that may be unfinished or damaged.
+	Discards bool `json:"discards,omitempty"`
 
 	Shards   int   `json:"shards"`
 	WALFiles int   `json:"wal_files"`

@@ -325,10 +325,21 @@ func (w *walCheck) file(f *inspectedWAL, limit uint64) error {
 	if e.hidden {
 		c.problem(f.path, e.pos, "the end of the WAL is cut off or unreadable")
 		c.bad.wal[f.path], w.floor = f.generation, max(w.floor, e.next) // run reports the gap
+	} else if lost := e.discarded.Describe(c.partitionOf); lost != "" {
+		c.note(f.path, e.pos, "commit %d is unfinished or damaged, so the next start discards %s", e.next, lost)
+		c.report.Discards = true
 	} else if e.torn {
 		c.note(f.path, e.pos, "commit %d is unfinished: the WAL ends before it", e.next)
 	}
 	return nil
+}
+
+// partitionOf returns the name of a log's partition, or "".
+func (c *checker) partitionOf(logID uint64) string {
+	if st := c.logs[logID]; st != nil {
+		return st.Name()
+	}
+	return ""
 }
 
 // rows verifies and replays the rows of a commit.

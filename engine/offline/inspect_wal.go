@@ -199,6 +199,7 @@ type walEnd struct {
 	torn    bool // a commit there is unfinished
 	flushed uint64
 
+	discarded  format.Discarded // if torn
 	hidden     bool // see format.WALWindow.HidesCommits
 	unreadable []int64
 }
@@ -208,6 +209,9 @@ type walEnd struct {
 func (w *inspectedWAL) walk(limit, floor uint64, visit func(*inspectedCommit) error) (walEnd, error) {
 	v := format.NewWALWindow(w.f, w.size, !w.headOK[1])
 	e, err := w.walkWindow(v, limit, floor, visit)
+	if err == nil && e.torn && e.next >= w.replay {
+		e.discarded, err = v.Discarded(e.pos, &w.salt, w.generation, e.next)
+	}
 	e.hidden = limit == 0 && e.next >= w.replay && v.HidesCommits(e.pos, w.generation, e.next)
 	e.unreadable = v.Unreadable()
 	return e, err
@@ -411,7 +415,7 @@ func (w *inspectedWAL) lost(v *format.WALWindow, e *walEnd, limit uint64, proble
 	}
 	switch {
 	case limit == 0 && (flushed < e.next || flushed < w.replay && c == nil && gap.lostTo == 0):
-		return nil, torn, nil
+		return nil, torn || c != nil, nil
 	case limit == 0 && flushed < w.replay && last+1 < w.replay:
 		return nil, false, nil // its successors are deleted, so it was free, and a use whose header is lost may have overwritten it
 	case c != nil:

@@ -112,10 +112,13 @@ func writeCheck(w io.Writer, r *offline.CheckReport) error {
 	if err != nil {
 		return err
 	}
-	if len(r.Problems) == 0 {
-		_, err = fmt.Fprintln(w, "nothing is broken")
-	} else {
+	switch {
+	case len(r.Problems) > 0:
 		_, err = fmt.Fprintf(w, "%d problems; 'millrace log repair' says what can be saved, and changes nothing yet\n", len(r.Problems))
+	case r.Discards:
+		_, err = fmt.Fprintln(w, "the next start discards records at the end of the WAL; nothing is broken otherwise")
+	default:
+		_, err = fmt.Fprintln(w, "nothing is broken")
 	}
 	return err
 }
