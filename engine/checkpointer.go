@@ -26,6 +26,7 @@ type checkpointer struct {
 	framing sync.Mutex // guards file; it is taken before all other locks
 	file    *checkpoint.File
 
+	load       walLoad
 	witness    walWitness
 	mover      *mover
 	deletes    bool                // this round frees space, so logs whose batches find none do not stop it
@@ -86,6 +87,7 @@ func (cp *checkpointer) step() bool {
 	if s.e.failed.Load() != nil || s.e.now().Before(cp.retryAt) {
 		return false
 	}
+	cp.load.measure(s.walPoint())
 	more, err := cp.stepWAL()
 	if err == nil && !more {
 		err = cp.witness.step(cp)

@@ -151,4 +151,5 @@ func (c compactedLog) Replaced(next int64, removed func(AbortedTxn) bool) {
 		c.l.mu.Unlock()
 	}
 	c.l.forgetBefore(next)
+	c.l.s.eraser.purge.noteRemoval()
 }

@@ -45,7 +45,8 @@
 // A shard that takes large batches fast keeps its WAL files instead of recycling them, and the mover writes only a stub
 // for each such batch (kept.go). So these batches are written once, however many logs they belong to.
 //
-// Records that are deleted on request leave all files within about a minute, and those of retention with age (purge.go, wal_erasure.go).
+// Deleted records leave all files within about two minutes (purge.go). On a busy shard, those of retention and compaction take longer
+// (purge_removals.go, wal_erasure.go).
 //
 // A tiered log has its older records only in an object store. Reads below its local start get ErrNotLocal (tier.go).
 //

@@ -41,7 +41,7 @@ func (l *Log) Reset(start int64) error {
 }
 
 // SetLogStart makes offset the first one that may be read. It never goes back. Segments wholly below it are deleted after the next
-// checkpoint. The records are purged (purge.go) unless unchanged retention would have deleted them too.
+// checkpoint. The records are purged (purge.go), at the pace of retention if unchanged retention would have deleted them too.
 func (l *Log) SetLogStart(offset int64) error { return l.setLogStart(offset, false) }
 
 // DeleteRecords is SetLogStart for the request of a client, whose records are purged in any case.
@@ -66,7 +66,9 @@ func (l *Log) setLogStart(offset int64, purges bool) error {
 	if err != nil || !moves {
 		return err
 	}
-	l.startFlushed(offset)
+	if l.startFlushed(offset); !op.purges {
+		l.s.eraser.purge.noteRemoval()
+	}
 	if o := l.observer.Load(); o != nil {
 		(*o).Deleted(l)
 	}

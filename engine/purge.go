@@ -14,8 +14,8 @@ import (
 	"millrace/engine/internal/wal"
 )
 
-// A purge erases the records that were deleted on request, which must not wait for KeepOptions.EraseAfter as those of retention do. One
-// purge serves all deletions of a shard since the last one, and has two stages:
+// A purge erases deleted records without waiting for KeepOptions.EraseAfter. A deletion on request asks for one at once, and
+// purge_removals.go does so for retention and compaction. One purge serves all deletions of a shard since the last one, and has two stages:
 //
 //	begin                 The segments in which logs now start are sealed, and a round frees the full WAL files. They are used first.
 //	purgeTime afterwards  walEraser erases what commits have not overwritten, and replaces the checkpoint. The scrubber (purge_scrub.go)
@@ -23,7 +23,7 @@ import (
 //
 // So the load of a busy shard does most of the work, and a log that is trimmed again and again is not copied.
 //
-// Invariant: from before the record of a deletion until the end of its purge, meta says that the age of the WAL's bytes is wal.LongAgo,
+// Invariant: from before the record of a deletion on request until the end of its purge, meta says that the age of the WAL's bytes is wal.LongAgo,
 // unless the disk has no room for that. An opening that reads this purges every shard.
 
 const (
@@ -43,10 +43,12 @@ type purge struct {
 	askedAt time.Time     // of the oldest deletion that no purge has taken; zero: none
 	trimmed map[*Log]bool // the logs whose starts these deletions have moved
 	running *purgeRun
+	removals removals
 	runs    uint64 // number of those that have ended
 	// What is left for the scrubber.
 	heads    []logHead
 	keptUpTo uint64 // the newest kept file to wipe; 0: none
+	requested bool // a deletion on request waits for that
 	// swaps counts the segments that the scrubber has replaced, and covered those of them that a checkpoint names.
 	swaps, covered uint64
 }
@@ -64,6 +66,12 @@ type purgeRun struct {
 	heads    []logHead
 	keptUpTo uint64
 	prepared bool // the first stage is done
+
+	routine bool // it serves only retention and compaction
+	partial bool // it has no first stage, and leaves the kept files alone
+	// worked is how long the first stage has taken, and workedFrom when the second one begins.
+	worked     time.Duration
+	workedFrom time.Time
 }
 
 // logHead is a log whose first segment begins below its start.
@@ -124,7 +132,10 @@ func (e *Engine) resumePurges() {
 func (p *purge) pending() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.askedAt.IsZero() || p.running != nil || len(p.heads) > 0 || p.keptUpTo != 0 || p.swaps != p.covered
+	if p.removals.due && !p.s.checkpointer.load.busy.Load() {
+		return true
+	}
+	return !p.askedAt.IsZero() || p.running != nil && !p.running.partial || len(p.heads) > 0 || p.keptUpTo != 0 || p.swaps != p.covered
 }
 
 func (e *Engine) purgesPending() bool {
@@ -154,7 +165,12 @@ func (p *purge) step() error {
 	e, cp := p.s.e, p.s.checkpointer
 	now := e.now()
 	p.mu.Lock()
-	if p.running == nil && !p.askedAt.IsZero() && now.Sub(p.askedAt).Abs() >= e.o.Keep.purgeTime/purgeGather {
+	switch {
+	case p.running != nil:
+	case p.askedAt.IsZero():
+		p.running = p.removals.nextRun(p.s)
+	case now.Sub(p.askedAt).Abs() >= e.o.Keep.purgeTime/purgeGather:
+		p.removals.serve()
 		p.running = &purgeRun{began: now, logs: slices.SortedFunc(maps.Keys(p.trimmed), byCreation)}
 		p.askedAt, p.trimmed = time.Time{}, nil
 	}
@@ -213,6 +229,7 @@ func (p *purge) prepare(run *purgeRun) (err error) {
 	defer s.mu.Unlock()
 	s.wal.ReuseFirst(s.durableLSN.Load())
 	run.keptUpTo = s.kept.retireAll()
+	run.worked, run.workedFrom = s.e.now().Sub(run.began).Abs(), run.began.Add(s.e.o.Keep.purgeTime)
 	return nil
 }
 
@@ -239,6 +256,8 @@ func (p *purge) end() {
 			p.heads = append(p.heads, h)
 		}
 	}
+	p.removals.rest(p.running, p.s.e.now())
+	p.requested = p.requested || !p.running.routine
 	p.runs++
 	p.keptUpTo, p.running = max(p.keptUpTo, p.running.keptUpTo), nil
 }

@@ -25,9 +25,9 @@ import (
 //   - A block with live bytes is written only as part of a rewrite (kept_rewrite.go), so a power cut harms no batch.
 
 const (
-	// While the WALs take scrubBusyRate bytes a second, the scrubber works for 1/scrubShare of the time.
-	scrubBusyRate = 1 << 20
-	scrubShare    = 10
+	// While the WALs take busyRate bytes a second, the scrubber works for 1/scrubShare of the time. Without a deletion on request it
+	// works for 1/removalShare.
+	scrubShare = 10
 	// scrubRestMax bounds one rest.
 	scrubRestMax = 5 * time.Minute
 	// wipeStride is the unit of the holes that a wipe punches, and the longest stretch of live bytes that one of its reads spans.
@@ -64,13 +64,27 @@ func (x *scrubber) step() bool {
 		x.buf = nil
 		return false
 	}
-	if took := e.now().Sub(began); took > 0 && float64(e.written()-written) >= scrubBusyRate*took.Seconds() {
+	if took := e.now().Sub(began); took > 0 && float64(e.written()-written) >= busyRate*took.Seconds() {
 		if !waits(began.Add(-reclaimTick), x.restTo, reclaimTick) {
 			x.restTo = began.Add(-reclaimTick) // the thread has slept that long, which counts as rest
 		}
-		x.restTo = x.restTo.Add(min(scrubShare*took, scrubRestMax))
+		x.restTo = x.restTo.Add(min(x.share()*took, scrubRestMax))
 	}
 	return true
+}
+
+// share returns how many times as long as it has worked the scrubber rests beside a load.
+func (x *scrubber) share() time.Duration {
+	for _, s := range x.e.shards {
+		p := &s.eraser.purge
+		p.mu.Lock()
+		requested := p.requested
+		p.mu.Unlock()
+		if requested {
+			return scrubShare
+		}
+	}
+	return removalShare
 }
 
 // copyHead copies the first segment of one log of a shard. It reports whether the shard had such a log.
@@ -156,6 +170,7 @@ func (x *scrubber) choose(s *Shard, now time.Time) bool {
 	p := &s.eraser.purge
 	p.mu.Lock()
 	upTo, runs, settled := p.keptUpTo, p.runs, p.swaps == p.covered
+	p.requested = p.requested && (upTo != 0 || len(p.heads) > 0)
 	p.mu.Unlock()
 	if upTo == 0 || !settled {
 		return false

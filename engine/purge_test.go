@@ -140,7 +140,7 @@ func crashAtEachStepOfAPurge(t *testing.T, policy func(*simdisk.Disk) simdisk.Po
 }
 
 // The segments of a follower have other bounds than those which the leader's retention deletes.
-func TestRetentionAsksForNoPurge(t *testing.T) {
+func TestRetentionAsksForNoCopyOfASegment(t *testing.T) {
 	for name, cfg := range map[string]LogConfig{"age": {RetentionBytes: -1, RetentionMillis: 1000}, "size": {RetentionBytes: 10, RetentionMillis: -1}} {
 		r := newPurgeRig(t, false, 0)
 		cfg.Delete = true
@@ -148,8 +148,8 @@ func TestRetentionAsksForNoPurge(t *testing.T) {
 		r.l.lowered.Store(false)
 		r.e.purges.lowering.applied.Store(r.e.purges.lowering.asked.Load())
 		r.rest(time.Minute)
-		if must.OK(t, r.l.SetLogStart(r.start)); r.e.purgesPending() {
-			t.Errorf("by %s: a purge is pending", name)
+		if must.OK(t, r.l.SetLogStart(r.start)); len(r.l.s.eraser.purge.trimmed) > 0 {
+			t.Errorf("by %s: the log counts as trimmed on request", name)
 		}
 	}
 }

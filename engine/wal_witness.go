@@ -9,14 +9,15 @@ import (
 // A commit is declared flushed by those behind it, and the damage that takes the end of a WAL takes them too. So the checkpoint, which is
 // another file and has a copy, gets an empty frame that declares the newest records flushed. An opening that finds fewer reports damage.
 //
-// A commit may wait behind the flushes of such a frame. So the frame is written when the shard pauses, and not in the pauses of a steady load.
+// A commit may wait behind the flushes of such a frame. So the frame is written when the shard pauses, and not in each pause of a steady load.
 const (
 	// witnessPause is how long a shard has had no new record before it writes the frame.
 	witnessPause = 500 * time.Millisecond
 	// If the last two records came within steadyGapMax, the pause counts from the time at which the next one is expected.
 	steadyGapMax = 1250 * time.Millisecond
-	// witnessAgeMax bounds the time for which a shard that never pauses has records without a frame.
-	witnessAgeMax = 30 * time.Second
+	// These bound the time for which a quiet and a busy shard that never pause have records without a frame.
+	witnessAgeQuiet = 1500 * time.Millisecond
+	witnessAgeBusy  = 30 * time.Second
 	// witnessInterval is the least time between two frames for the first records of a WAL file.
 	witnessInterval = time.Second
 )
@@ -48,7 +49,11 @@ func (w *walWitness) step(cp *checkpointer) error {
 	if c.Floor() >= w.lsn || s.e.room.Load() == roomForNone || disabledrules.WALUseUnrecorded {
 		return nil
 	}
-	if !w.pauses(now) && now.Sub(w.coveredAt).Abs() < witnessAgeMax && !w.beginsFile(cp, now) {
+	ageMax := witnessAgeQuiet
+	if cp.load.busy.Load() {
+		ageMax = witnessAgeBusy
+	}
+	if !w.pauses(now) && now.Sub(w.coveredAt).Abs() < ageMax && !w.beginsFile(cp, now) {
 		return nil
 	}
 	w.wroteAt = now

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,7 +93,7 @@ func TestALostMarkIsNoDamage(t *testing.T) {
 	}
 }
 
-func TestASteadyLoadGetsFewFramesAndAnIdleShardNone(t *testing.T) {
+func TestAQuietLoadGetsAFrameEveryTwoSecondsAndAnIdleShardNone(t *testing.T) {
 	for _, gap := range []time.Duration{50 * time.Millisecond, 150 * time.Millisecond, 550 * time.Millisecond, time.Second} {
 		r := newKeptRig(t, 1, func(o *Options) {
 			o.CommitBytesMax, o.RingBytes, o.WALFileBytes, o.WALBytes = 1<<20, 4<<20, 4<<20, 12<<20 // one file takes it all
@@ -106,13 +107,81 @@ func TestASteadyLoadGetsFewFramesAndAnIdleShardNone(t *testing.T) {
 			return (r.stats().CheckpointBytes - before) / format.FrameHeadBytes / 2 // each has a copy
 		}
 		load(3*time.Second, "first")
-		if n := load(witnessAgeMax+2*time.Second, "steady"); n != 1 {
-			t.Errorf("a record every %v: %d frames", gap, n)
+		if n := load(20*time.Second, "steady"); n < 7 || n > 13 {
+			t.Errorf("a record every %v: %d frames in 20 s", gap, n)
 		}
 		r.pass(2 * time.Second)
 		before := r.disk.EffectHash()
 		if r.rest(time.Hour); r.disk.EffectHash() != before {
 			t.Error("an idle shard has written")
 		}
+	}
+}
+
+func TestABusyShardGetsFewFrames(t *testing.T) {
+	r := newKeptRig(t, 1, recycledOnly, func(o *Options) { o.WALFileBytes, o.WALBytes = 32<<20, 96<<20 })
+	value := string(make([]byte, 100<<10))
+	load := func(d time.Duration) (frames uint64) {
+		before := r.stats().CheckpointBytes
+		for range d / backgroundTick {
+			r.put(r.e.Logs()[0], value)
+			r.pass(backgroundTick)
+		}
+		return (r.stats().CheckpointBytes - before) / format.FrameHeadBytes / 2
+	}
+	load(8 * time.Second)
+	if n := load(6 * time.Second); n > 0 {
+		t.Errorf("%d frames", n)
+	}
+}
+
+func TestTheLostEndOfAWALUnderALightLoadIsReported(t *testing.T) {
+	r := newKeptRig(t, 1)
+	for i := range 55 {
+		r.put(r.e.Logs()[0], fmt.Sprintf("record %d.", i))
+		r.pass(400 * time.Millisecond)
+	}
+	r.loseEnd("record 49.", 0, false) // two seconds before the last
+	r.requireLossReported()
+}
+
+func TestADiscardedCommitIsReportedWithItsPartitions(t *testing.T) {
+	const value = "the last record"
+	for name, c := range map[string]struct {
+		places func(value, commit int) []int
+		want   string
+	}{
+		"a record":   {func(value, _ int) []int { return []int{value} }, "records of t-0 from offset 1, t-2 from offset 0."},
+		"the header": {func(_, commit int) []int { return []int{commit} }, "records of t-0 from offset 1, t-2 from offset 0."},
+		"the rows and the trailer": {func(_, commit int) []int {
+			return []int{commit + format.CommitHeaderBytes, commit + format.BlockSize - format.TrailerBytes}
+		}, "records of partitions that cannot be identified."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newKeptRig(t, 3)
+			logs := r.e.Logs()
+			r.put(logs[0], "the first record")
+			r.pass(2 * time.Second)
+			raw, h := testBatch(1, "its neighbour", r.clock.UnixMilli())
+			must.Get(logs[2].Append(AppendRequest{Batch: raw, Header: h}))
+			r.put(logs[0], value)
+			path := logs[0].s.walPath(logs[0].s.wal.Current().Name())
+			r.e.Abandon()
+			r.disk.Kill()
+			at := bytes.Index(must.Get(disk.ReadFile(r.disk, path, 1<<30)), []byte(value))
+			for _, pos := range c.places(at, at-at%format.BlockSize) {
+				must.OK(t, r.disk.Rot(path, int64(pos), 0))
+			}
+
+			checked := must.Get(offline.Check(r.disk, r.o.Dir))
+			if !checked.Discards || !strings.Contains(fmt.Sprint(checked.Notes), c.want) {
+				t.Errorf("the check notes %v, want %q", checked.Notes, c.want)
+			}
+			var warnings string
+			r.o.Warn = func(f string, a ...any) { warnings += fmt.Sprintf(f, a...) }
+			if r.open(); !strings.Contains(warnings, c.want) {
+				t.Errorf("the start warns %q, want %q", warnings, c.want)
+			}
+		})
 	}
 }

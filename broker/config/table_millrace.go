@@ -157,7 +157,7 @@ var millraceSettings = []Setting{
 	},
 	{
 		Name: "millrace.wal.erase.ms", Type: Long, Default: "864000000", Valid: between(10_000, 100*365*24*3600*1000),
-		Doc: "How long a record that retention or compaction has removed can remain in the WAL files and checkpoints of a running broker. After 13/16 of this time, the broker overwrites old WAL files, and copies the remaining records of kept WAL files into their segments. Deleted topics and records that DeleteRecords has removed are erased within two minutes, whatever the value is.",
+		Doc: "How long a record that retention or compaction has removed can remain in the WAL files and checkpoints of a busy broker. A quiet one erases it within minutes. After 13/16 of this time, the broker overwrites old WAL files, and copies the remaining records of kept WAL files into their segments. Deleted topics and records that DeleteRecords has removed are erased within two minutes, whatever the value is.",
 	},
 }
 
