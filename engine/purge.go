@@ -39,16 +39,16 @@ type purge struct {
 	inherited []*Log // logs that an earlier process may have trimmed; of the checkpointer's thread after the opening
 
 	// mu guards the rest. Only the checkpointer's thread changes running.
-	mu      sync.Mutex
-	askedAt time.Time     // of the oldest deletion that no purge has taken; zero: none
-	trimmed map[*Log]bool // the logs whose starts these deletions have moved
-	running *purgeRun
+	mu       sync.Mutex
+	askedAt  time.Time     // of the oldest deletion that no purge has taken; zero: none
+	trimmed  map[*Log]bool // the logs whose starts these deletions have moved
+	running  *purgeRun
 	removals removals
-	runs    uint64 // number of those that have ended
+	runs     uint64 // number of those that have ended
 	// What is left for the scrubber.
-	heads    []logHead
-	keptUpTo uint64 // the newest kept file to wipe; 0: none
-	requested bool // a deletion on request waits for that
+	heads     []logHead
+	keptUpTo  uint64 // the newest kept file to wipe; 0: none
+	requested bool   // a deletion on request waits for that
 	// swaps counts the segments that the scrubber has replaced, and covered those of them that a checkpoint names.
 	swaps, covered uint64
 }

@@ -200,7 +200,7 @@ type walEnd struct {
 	flushed uint64
 
 	discarded  format.Discarded // if torn
-	hidden     bool // see format.WALWindow.HidesCommits
+	hidden     bool             // see format.WALWindow.HidesCommits
 	unreadable []int64
 }
 
