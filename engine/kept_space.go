@@ -134,7 +134,7 @@ func askForSpace(before []segments.Info) {
 // trims reports whether a new log start removes segments that retention would have left, or that a lowered retention removes.
 func (l *Log) trims(start int64) bool {
 	from := l.logStart.Load()
-	if cfg := l.config(); cfg.Delete && !l.lowered.Swap(false) {
+	if cfg := l.config(); cfg.Delete && !l.lowered.purges.Swap(false) {
 		from = l.retainedFrom(l.e.now().UnixMilli(), cfg, 0, start)
 	}
 	g := l.stable.Locate(from)

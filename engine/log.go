@@ -31,7 +31,7 @@ type Log struct {
 
 	cfg      atomic.Pointer[LogConfig]
 	observer atomic.Pointer[Observer]
-	lowered  atomic.Bool // its retention was lowered, and has deleted nothing since
+	lowered  loweredLimits
 	caching  cachingState
 
 	// mu guards the head. Shard.mu may be taken while it is held; never the other way round.
@@ -170,9 +170,8 @@ func (l *Log) Config() LogConfig { return *l.config() }
 func (l *Log) SetConfig(c LogConfig) {
 	c = c.withDefaults()
 	was := l.cfg.Swap(&c)
-	if was != &unset && (tighter(was.RetentionBytes, c.RetentionBytes) != was.RetentionBytes || tighter(was.RetentionMillis, c.RetentionMillis) != was.RetentionMillis) {
-		l.lowered.Store(true)
-		l.e.purges.lowering.asked.Add(1)
+	if was != &unset {
+		l.noteLowered(was, &c)
 	}
 	l.stable.SetIndexInterval(indexInterval(&c))
 	if c.Caching || l.InDoubt() {

@@ -37,6 +37,8 @@ const (
 type purge struct {
 	s         *Shard
 	inherited []*Log // logs that an earlier process may have trimmed; of the checkpointer's thread after the opening
+	// punched has the starts up to which punchHeads has freed the logs since the disk became full; of the same thread.
+	punched map[*Log]int64
 
 	// mu guards the rest. Only the checkpointer's thread changes running.
 	mu       sync.Mutex
@@ -176,8 +178,13 @@ func (p *purge) step() error {
 	}
 	run, swaps, covered := p.running, p.swaps, p.covered
 	p.mu.Unlock()
-	if e.room.Load() == roomForNone || e.closing.Load() {
+	if e.closing.Load() {
 		return nil
+	}
+	if !e.DiskFull() {
+		p.punched = nil
+	} else if err := p.punchHeads(); err != nil || e.room.Load() == roomForNone {
+		return err
 	}
 	if e.purgesPending() != e.purges.noted.Load() {
 		if err := e.notePurges(); err != nil {

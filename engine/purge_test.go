@@ -145,7 +145,7 @@ func TestRetentionAsksForNoCopyOfASegment(t *testing.T) {
 		r := newPurgeRig(t, false, 0)
 		cfg.Delete = true
 		r.l.SetConfig(cfg)
-		r.l.lowered.Store(false)
+		r.l.lowered.purges.Store(false)
 		r.e.purges.lowering.applied.Store(r.e.purges.lowering.asked.Load())
 		r.rest(time.Minute)
 		if must.OK(t, r.l.SetLogStart(r.start)); len(r.l.s.eraser.purge.trimmed) > 0 {

@@ -48,6 +48,8 @@ func (e *Engine) runRetention(quit <-chan struct{}) {
 			}
 			if fullLooks++; !e.DiskFull() {
 				fullLooks = 0
+			} else if looks == 1 {
+				e.assumeLowered()
 			}
 			if fullLooks%fullDiskLooks == 1 || e.retentionIsUrgent(written) {
 				written = e.written()
@@ -131,7 +133,14 @@ func (l *Log) applyRetention(now int64, trusted, byAge bool) error {
 	case !cfg.Delete:
 		return nil
 	}
-	cfg = cfg.withLimits(cfg.RetentionBytes, cfg.RetentionMillis, trusted && byAge)
+	if err := l.deleteSegments(now, cfg.withLimits(cfg.RetentionBytes, cfg.RetentionMillis, trusted && byAge)); err != nil {
+		return err
+	}
+	return l.applyLowered(now, trusted && byAge)
+}
+
+// deleteSegments deletes the segments that some limits do not keep.
+func (l *Log) deleteSegments(now int64, cfg *LogConfig) error {
 	if err := l.sealExpired(now, cfg); err != nil && !disk.NoSpace(err) { // deleting older segments makes room
 		return err
 	}
@@ -147,10 +156,17 @@ func (l *Log) applyRetention(now int64, trusted, byAge bool) error {
 		cause.RetentionMillis = -1
 	}
 	err := l.SetLogStart(start)
-	if err == nil && l.e.o.OnRetention != nil {
-		l.e.o.OnRetention(Deletion{Topic: l.topic, Partition: l.partition, From: from, To: start, Cause: cause.Retention()})
+	if err == nil {
+		l.reportDeletion(from, start, &cause)
 	}
 	return err
+}
+
+// reportDeletion tells Options.OnRetention that the limits of cause have deleted some records.
+func (l *Log) reportDeletion(from, to int64, cause *LogConfig) {
+	if l.e.o.OnRetention != nil {
+		l.e.o.OnRetention(Deletion{Topic: l.topic, Partition: l.partition, From: from, To: to, Cause: cause.Retention()})
+	}
 }
 
 // Deletion says that the records of a partition with the offsets [From, To) have been deleted, and why.

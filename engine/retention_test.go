@@ -69,6 +69,7 @@ func TestRetentionTellsTheWeeksOfAnImportApart(t *testing.T) {
 	const day = int64(24 * time.Hour / time.Millisecond)
 	s := newCompactionSim(t, 1)
 	s.l.SetConfig(LogConfig{SegmentBytes: 1 << 20, SegmentMillis: 7 * day, Delete: true, RetentionBytes: -1, RetentionMillis: 7 * day})
+	s.e.ApplyRetention() // from now on the limit is not a lowered one
 	now := s.clock.UnixMilli()
 	for ago := int64(30); ago >= 0; ago-- {
 		s.put(one(now-ago*day, "key", "value"), txnNone)

@@ -13,7 +13,7 @@ func (f *osFile) PunchHoles(holes []Range, turn func()) error {
 	if err := unix.Fstatfs(f.fd, &st); err != nil {
 		return f.fail("statfs", err)
 	}
-	if st.Type != unix.EXT4_SUPER_MAGIC && st.Type != unix.XFS_SUPER_MAGIC { // btrfs frees an extent only when all of it is gone
+	if st.Type != unix.EXT4_SUPER_MAGIC && st.Type != unix.XFS_SUPER_MAGIC && st.Type != unix.TMPFS_MAGIC { // btrfs frees an extent only when all of it is gone
 		return f.fail("punch", unix.EOPNOTSUPP)
 	}
 	unit := max(int64(pageBytes), st.Bsize) // the kernel writes zeros into smaller parts, and frees nothing

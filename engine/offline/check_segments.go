@@ -132,6 +132,7 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	if x != nil && indexErr == nil {
 		scan.Judge.Index = x.Offsets.LookupPosition
 	}
+	punched := false
 	for more := true; more; {
 		var damage *format.CorruptionError
 		c.x.keptDamage = nil
@@ -139,6 +140,12 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 			break
 		} else if !errors.As(err, &damage) {
 			return nil, false, err
+		}
+		if damage.Pos == 0 && !punched && scan.Judge.Index != nil && e.Kept.First == 0 && e.Base < st.entry.Start {
+			if offset, pos := x.Offsets.Lookup(st.entry.Start); pos > 0 { // a full disk has made a hole of the deleted batches
+				punched, scan.Pos, scan.Last, left.next, st.walked = true, pos, offset, offset, offset
+				continue
+			}
 		}
 		ok, st.inDamage = false, true
 		if c.x.keptDamage != nil {
@@ -156,6 +163,9 @@ func (c *checker) segment(st *checkedState, i int) (whole []wholeRun, ok bool, e
 	if left.next != e.Next {
 		c.logProblem(st, s.path, e.Size, "the last batch ends at offset %d, the checkpoint says %d", left.next, e.Next)
 		return left.runs, false, nil
+	}
+	if punched {
+		return nil, true, nil // its newest timestamp and its index include the deleted batches
 	}
 	if ok, err := c.keptRange(st, s, stubs); !ok {
 		return left.runs, false, err
