@@ -211,15 +211,20 @@ func (l *Log) applyToHead(b []byte, h *batch.Header) {
 // are missing before the first batch or between batches are holes that compaction left in the leader's log. All or none
 // of the batches are added, except with ErrBusy or ErrDiskFull: then the caller continues from AppendedEnd.
 func (l *Log) AppendAt(start int64, batches []byte, hw int64) error {
-	return l.appendAt(start, batches, hw, false)
+	return l.appendAt(start, batches, hw, false, -1)
 }
 
 // AppendAtNoKick is AppendAt for a caller that calls Shard.Announce afterwards, also after an error.
 func (l *Log) AppendAtNoKick(start int64, batches []byte, hw int64) error {
-	return l.appendAt(start, batches, hw, true)
+	return l.appendAt(start, batches, hw, true, -1)
 }
 
-func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error {
+// AppendInherited is AppendAt for a full disk: the batches from before a leader epoch may use the reserve.
+func (l *Log) AppendInherited(start int64, batches []byte, hw int64, epoch int32) error {
+	return l.appendAt(start, batches, hw, false, epoch)
+}
+
+func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool, reserveBelow int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if start != l.end {
@@ -241,7 +246,7 @@ func (l *Log) appendAt(start int64, batches []byte, hw int64, noKick bool) error
 			return err
 		}
 		// Epochs below the newest begun one are right here: the batches are the leader's history.
-		if err := l.admits(l.leaderEpoch.Load(), h.IsControl()); err != nil {
+		if err := l.admits(l.leaderEpoch.Load(), h.IsControl() || h.LeaderEpoch < reserveBelow); err != nil {
 			return err
 		}
 		n := h.Size()

@@ -18,7 +18,7 @@ func rebuildFollower(t *testing.T) error {
 	s.agree()
 	w.append(1, 3)
 	must.OK(t, w.at(2).AppendRun(s.in, s.run()))
-	must.OK(t, w.at(1).Acknowledged(s.streamID, 3, 3, 0, nil))
+	must.OK(t, w.at(1).Acknowledged(s.streamID, 3, 0, nil))
 	leader, follower, epoch := w.nodes[1].set, w.nodes[2].set, s.streamID.LeaderEpoch
 
 	w.at(2).Withdraw(true)
@@ -35,7 +35,7 @@ func rebuildFollower(t *testing.T) error {
 		t.Fatalf("%+v", p)
 	}
 	_, _, refusal := w.at(2).Follow(1, epoch, 99)
-	if late := w.at(1).Acknowledged(s.streamID, 3, 3, 0, nil); late == nil || refusal == nil || len(leader.ISRChanges(w.clock)) > 0 {
+	if late := w.at(1).Acknowledged(s.streamID, 3, 0, nil); late == nil || refusal == nil || len(leader.ISRChanges(w.clock)) > 0 {
 		t.Fatalf("the old log can return to the ISR: %v, %v", late, refusal)
 	}
 	must.OK(t, follower.Rebuild(w.at(2)))

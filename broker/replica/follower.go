@@ -236,7 +236,14 @@ func (p *Partition) AppendRun(in LeaderStream, run *Run) error {
 		if run.NoKick {
 			appendAt = (*engine.Log).AppendAtNoKick
 		}
-		if err := appendAt(p.log, run.Start, run.Batches, min(run.HighWatermark, run.End)); err != nil {
+		hw := min(run.HighWatermark, run.End)
+		err := appendAt(p.log, run.Start, run.Batches, hw)
+		if p.standing != outside && errors.Is(err, engine.ErrDiskFull) {
+			// A new leader names no end of the partition to consumers before it has committed what it has inherited (CheckLatest).
+			run.trim(p.log.AppendedEnd())
+			err = p.log.AppendInherited(run.Start, run.Batches, hw, in.LeaderEpoch)
+		}
+		if err != nil {
 			run.trim(p.log.AppendedEnd())
 			p.updateWatermarksAndUnlock(run.HighWatermark, run.LogStart) // the leader's deletions make room on a full disk
 			return err

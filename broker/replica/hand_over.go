@@ -60,6 +60,17 @@ func (h HandOver) Prepare(m Move, now time.Time) Readiness {
 	return Readiness(p.lead.Prepare(p.lead.Follower(m.To), m.Optional, p.hw.Load(), now))
 }
 
+// Committed reports whether this broker leads the partition of a move, and has committed all its records.
+func (h HandOver) Committed(m Move) bool {
+	t := h.Set.TopicByID(m.Topic)
+	if t == nil || t.Partition(m.Partition) == nil {
+		return false
+	}
+	p := t.Partition(m.Partition)
+	epoch, leads := p.LeaderEpoch()
+	return leads && epoch == m.LeaderEpoch && p.hw.Load() >= p.log.AppendedEnd()
+}
+
 // Replaced reports that the metadata has applied an election of another leader, which this broker's image may show only much later. The
 // partition refuses its waiting producers and further ones at once. It is not affected if it has had another election since.
 func (h HandOver) Replaced(e raft.Election) {

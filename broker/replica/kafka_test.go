@@ -53,7 +53,7 @@ func TestKAFKA7164FollowerTruncatesAfterAMissedEpoch(t *testing.T) {
 	w.follow(1)
 	w.follow(2)
 	w.append(1, 1) // another sixth record
-	if err := w.at(1).Acknowledged(three.streamID, 6, 6, 0, nil); !errors.Is(err, ErrStaleStreamID) {
+	if err := w.at(1).Acknowledged(three.streamID, 6, 0, nil); !errors.Is(err, ErrStaleStreamID) {
 		t.Fatalf("its acknowledgement of the lost record: %v", err)
 	}
 	w.follow(3)

@@ -117,6 +117,13 @@ func (p *Partition) FollowerLag(id int32) (int64, bool) {
 	return p.log.AppendedEnd() - max(r.Stored(), p.log.LocalStart()), true
 }
 
+// FollowerRefuses reports whether a follower has refused its last stream, as one with a full disk does.
+func (p *Partition) FollowerRefuses(id int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state == leading && p.lead.Follower(id) != nil && p.lead.Follower(id).Refuses()
+}
+
 // OpenStream begins a stream to a follower. Earlier streams to it become invalid.
 func (p *Partition) OpenStream(follower int32) (s StreamID, logStart, hw int64, err error) {
 	p.mu.Lock()
@@ -225,9 +232,9 @@ func (p *Partition) compareLogs(o Offer) Verdict {
 // StaysOut stands for the log start of a follower that asks not to be added to the ISR. No follower joins before its log start is known.
 const StaysOut int64 = -1
 
-// Acknowledged processes a cumulative acknowledgement of a follower: its acknowledged end and its log start. sent is the end of
-// what the stream has sent to it by now. Unless into is nil, the caller must post it before it waits for anything.
-func (p *Partition) Acknowledged(s StreamID, sent, stored, logStart int64, into *Collection) error {
+// Acknowledged processes a cumulative acknowledgement of a follower: its acknowledged end and its log start. Unless into is nil,
+// the caller must post it before it waits for anything.
+func (p *Partition) Acknowledged(s StreamID, stored, logStart int64, into *Collection) error {
 	p.mu.Lock()
 	r, err := p.current(s)
 	if err == nil && !r.Replicating() && !disabledrules.AnyAcknowledgement {
@@ -243,7 +250,6 @@ func (p *Partition) Acknowledged(s StreamID, sent, stored, logStart int64, into 
 	if stored > r.Stored() {
 		p.set.expiry.stored(r.ID())
 	}
-	r.NoteSent(sent)
 	r.Acknowledge(stored, p.hw.Load(), p.log.AppendedEnd(), p.set.now())
 	p.holdDeletions()
 	if logStart != r.LogStart() {
@@ -286,12 +292,21 @@ func (p *Partition) FollowerStopped(s StreamID) {
 	}
 }
 
-// FollowerRefused records that a follower has refused a stream. That it stores nothing is then no sign of a sick leader.
+// FollowerRefused records that a follower has refused a stream. That it stores nothing is then no sign of a sick leader or a slow link.
 func (p *Partition) FollowerRefused(s StreamID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r, err := p.current(s); err == nil {
 		r.MarkRefusing()
+	}
+}
+
+// FollowerThrottled records that a throttle delays a stream now. That its follower stores nothing is then no sign of a sick leader.
+func (p *Partition) FollowerThrottled(s StreamID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r, err := p.current(s); err == nil {
+		r.NoteThrottled()
 	}
 }
 

@@ -68,7 +68,7 @@ func TestHighWatermarkIsWhatEveryInSyncReplicaHasFlushed(t *testing.T) {
 		t.Fatalf("high watermark %d before the third replica has the record", hw)
 	}
 	three.push()
-	if err := w.at(1).Acknowledged(three.streamID, 1, 0, 0, nil); err != nil { // received, not flushed
+	if err := w.at(1).Acknowledged(three.streamID, 0, 0, nil); err != nil { // received, not flushed
 		t.Fatal(err)
 	}
 	if hw := w.at(1).HighWatermark(); hw != 0 {
@@ -336,7 +336,7 @@ func TestAcknowledgementCountsForItsStreamOnly(t *testing.T) {
 		t.Fatalf("high watermark %d", hw)
 	}
 	again.agree()
-	if err := w.at(1).Acknowledged(again.streamID, 2, 2, 0, nil); !errors.Is(err, ErrStaleStreamID) {
+	if err := w.at(1).Acknowledged(again.streamID, 2, 0, nil); !errors.Is(err, ErrStaleStreamID) {
 		t.Errorf("of more than there is: %v", err)
 	}
 	if err := again.acknowledge(); err != nil || w.at(1).HighWatermark() != 1 {
@@ -990,7 +990,7 @@ func TestAFollowersAcknowledgementCollectsTheRequestsThatItCompletes(t *testing.
 		}
 	}
 	w.settled(1)
-	if err := w.at(1).Acknowledged(two.streamID, 3, 3, 0, new(Collection)); err != nil || waiter != (collected{into: 3}) {
+	if err := w.at(1).Acknowledged(two.streamID, 3, 0, new(Collection)); err != nil || waiter != (collected{into: 3}) {
 		t.Errorf("%+v, %v", waiter, err)
 	}
 }

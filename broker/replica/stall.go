@@ -16,7 +16,7 @@ import (
 //   - The broker has its lease, and the controller hears the followers. The fault is then more likely here than in several
 //     other nodes at once, so the broker asks to be fenced instead of shrinking the ISR to itself.
 //
-// Package progress detects both cases.
+// Package progress detects both cases. A follower that refuses records, as one with a full disk does, shows that they reach it.
 
 // rejoinPause is how long a broker that has stepped down refuses new streams of partitions that can do without it. It has all
 // committed records, so it would rejoin their ISRs without copying anything, and stall them again. After the pause the

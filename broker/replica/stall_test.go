@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"millrace/internal/testkit/must"
 	"millrace/raft"
 )
 
@@ -99,7 +98,7 @@ func (s *stalling) stepBack() {
 		st.replicate()
 	}
 	end, rp := s.at(1).log.AppendedEnd(), s.img.Partition("t", 0)
-	if err := s.at(1).Acknowledged(s.streams[1].streamID, end, end, StaysOut, nil); err != nil {
+	if err := s.at(1).Acknowledged(s.streams[1].streamID, end, StaysOut, nil); err != nil {
 		s.t.Fatal(err)
 	}
 	s.do(raft.AlterPartitionsV2{BrokerID: 1, BrokerEpoch: s.nodes[1].epoch, Partitions: []raft.ISRChangeV2{{ISRChange: raft.ISRChange{
@@ -128,7 +127,7 @@ func TestFollowerThatHasSteppedBackClearsTheLeaderOnlyWhileItStores(t *testing.T
 	s.stepBack()
 	s.append(1, 30)
 	for stored := int64(2); stored < 25 && changes == nil && s.blamed == nil; stored++ {
-		if err := s.at(1).Acknowledged(s.streams[1].streamID, stored, stored, StaysOut, nil); err != nil {
+		if err := s.at(1).Acknowledged(s.streams[1].streamID, stored, StaysOut, nil); err != nil {
 			t.Fatal(err)
 		}
 		s.clock = s.clock.Add(time.Second)
@@ -144,54 +143,17 @@ func TestFollowerThatHasSteppedBackClearsTheLeaderOnlyWhileItStores(t *testing.T
 	}
 }
 
-func TestBacklogOfASlowFollowerDoesNotClearTheLeader(t *testing.T) {
+func TestThrottledFollowerIsNoEvidenceAgainstTheLeader(t *testing.T) {
 	t.Parallel()
-	const lagSeconds = 10
-	for name, c := range map[string]struct {
-		underWay int64 // records that the leader has sent beyond those that the follower has stored
-		arrived  int64 // end of those that reach the follower, which stores one each second
-		blamed   []int32
-		from, to int // the second in which the leader decides
-	}{
-		"nothing follows the backlog": {20, 12, []int32{2, 3}, lagSeconds, 2 * lagSeconds},
-		"new records follow at once":  {1, 60, nil, lagSeconds, lagSeconds + 2},
-		"new records follow it":       {8, 60, nil, lagSeconds + 3, 2*lagSeconds - 2},
-		"the backlog does not end":    {30, 60, nil, 2 * lagSeconds, 2*lagSeconds + 2},
-	} {
-		s := stallingIn(newWorld(t, 3, 1))
-		s.nodes[1].set.lag = func() Lag { return Lag{Time: lagSeconds * time.Second} }
-		s.stepBack()
-		s.append(1, 70)
-		second, shrinks := 0, false
-		for stored := int64(2); second < 40 && !shrinks && s.blamed == nil; second++ {
-			stored = min(stored+1, c.arrived)
-			must.OK(t, s.at(1).Acknowledged(s.streams[1].streamID, stored+c.underWay, stored, StaysOut, nil))
-			_, shrinks = s.ejects(time.Second, time.Second)
-		}
-		if shrinks != (c.blamed == nil) || !slices.Equal(s.blamed, c.blamed) || second < c.from || second > c.to {
-			t.Errorf("%s: after %d s, the ISR shrinks: %t; it steps down because of %v", name, second, shrinks, s.blamed)
-		}
+	s, shrinks := stallingIn(newWorld(t, 3, 2)), false
+	s.removeThird()
+	s.append(1, 1)
+	for second := 0; second < 25 && !shrinks && s.blamed == nil; second++ {
+		s.at(1).FollowerThrottled(s.streams[1].streamID)
+		_, shrinks = s.ejects(time.Second, time.Second)
 	}
-}
-
-func TestFollowerDoesNotJoinWithABacklogWhileTheLeaderMayBeAtFault(t *testing.T) {
-	t.Parallel()
-	const backlog = 8
-	s := stallingIn(newWorld(t, 3, 1))
-	s.stepBack()
-	s.append(1, backlog)
-	s.streams[0].replicate()
-	hw := s.at(1).HighWatermark()
-	s.append(1, 20) // these reach no follower
-	for stored := hw - backlog + 1; stored <= hw; stored++ {
-		must.OK(t, s.at(1).Acknowledged(s.streams[1].streamID, hw+20, stored, 0, nil))
-		s.clock = s.clock.Add(time.Second)
-		if changes := s.nodes[1].set.ISRChanges(s.clock); len(changes) > 0 {
-			t.Fatalf("it proposes %+v", changes)
-		}
-	}
-	if _, shrinks := s.ejects(time.Second, 10*time.Second); shrinks || !slices.Equal(s.blamed, []int32{2, 3}) {
-		t.Errorf("the ISR changes: %t; it steps down because of %v", shrinks, s.blamed)
+	if !shrinks || s.blamed != nil {
+		t.Errorf("the ISR shrinks: %t; it steps down because of %v", shrinks, s.blamed)
 	}
 }
 
@@ -204,9 +166,14 @@ func TestLeaderThatMayBeWellRemovesItsFollowers(t *testing.T) {
 		"it has one follower":        {2, func(*stalling, int64) {}},
 		"the other follower is well": {3, func(s *stalling, _ int64) { s.streams[0].replicate() }},
 		"it has no lease":            {3, func(s *stalling, _ int64) { s.leased = false }},
+		"the disks of its followers are full": {3, func(s *stalling, _ int64) {
+			for _, st := range s.streams {
+				s.at(1).FollowerRefused(st.streamID)
+			}
+		}},
 		"its followers are slow": {3, func(s *stalling, second int64) {
 			for _, st := range s.streams {
-				if err := s.at(1).Acknowledged(st.streamID, second, second, 0, nil); err != nil {
+				if err := s.at(1).Acknowledged(st.streamID, second, 0, nil); err != nil {
 					t.Fatal(err)
 				}
 			}

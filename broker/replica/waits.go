@@ -5,7 +5,8 @@ package replica
 type Waits struct {
 	// Flush counts the requests with a batch that this broker has not flushed yet, and Followers the others.
 	Flush, Followers int
-	// Lacking counts for each follower the requests with a batch that this broker has flushed and that follower has not.
+	// Lacking counts for each follower the requests with a batch that this broker has flushed and that follower has not. It leaves
+	// out a follower that has refused the batch, as one with a full disk does: no slow part explains that wait.
 	Lacking map[int32]int
 }
 
@@ -66,7 +67,7 @@ func (c *WaitCounter) add(p *Partition) {
 				continue
 			}
 			for _, id := range p.lead.ISR() {
-				if f := p.lead.Follower(id); f != nil && f.Stored() < e.need {
+				if f := p.lead.Follower(id); f != nil && f.Stored() < e.need && !f.Refuses() {
 					c.lacking[lack{request, id}] = struct{}{}
 				}
 			}

@@ -17,4 +17,8 @@ func TestWaitCounterCountsEachProduceRequestOnce(t *testing.T) {
 			t.Errorf("%+v, want two requests that wait for both followers", w)
 		}
 	}
+	h.at(1).FollowerRefused(h.open(1, 3).streamID)
+	if w := c.Count(h.Set); w.Followers != 2 || w.Lacking[2] != 2 || w.Lacking[3] != 0 {
+		t.Errorf("%+v, want no wait for the follower that has refused the records", w)
+	}
 }

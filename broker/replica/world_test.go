@@ -267,7 +267,7 @@ func (s *stream) push() {
 
 func (s *stream) acknowledge() error {
 	p := s.w.at(s.to)
-	return s.w.at(s.from).Acknowledged(s.streamID, p.log.AppendedEnd(), p.AckEnd(), p.log.DurableStart(), nil)
+	return s.w.at(s.from).Acknowledged(s.streamID, p.AckEnd(), p.log.DurableStart(), nil)
 }
 
 // replicate brings records to a follower and their acknowledgement back.

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/cluster/retreat"
 	"millrace/broker/cluster/slowparts"
+	"millrace/broker/replica/replication"
 	"millrace/internal/disabledrules"
 	"millrace/raft"
 )
@@ -52,6 +53,10 @@ func (c retreatCluster) AskPeers(_ context.Context, brokers []int32) (peers map[
 }
 
 func (c retreatCluster) ReviewAsides() { c.n.streams.node.ReviewAsides() }
+
+func (c retreatCluster) WaitingForDisk(topics map[[16]byte]bool) []replication.Key {
+	return c.n.streams.node.WaitingForDisk(topics)
+}
 
 func (c retreatCluster) ProposeAt(_ context.Context, broker int32, p retreat.Proposal) (retreat.Outcome, error) {
 	type answer struct {

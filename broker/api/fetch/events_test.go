@@ -80,7 +80,7 @@ func (h *history) acknowledge(p *replica.Partition) {
 	must.OK(h.t, err)
 	end := p.Log().AppendedEnd()
 	must.Get(p.Offered(stream, replica.Offer{BrokerEpoch: h.img.Broker(other).Epoch, LastEpoch: p.Log().LastEpoch(), End: end}))
-	must.OK(h.t, p.Acknowledged(stream, end, end, start, nil))
+	must.OK(h.t, p.Acknowledged(stream, end, start, nil))
 }
 
 func (h *history) deleteRecords(p *replica.Partition) {

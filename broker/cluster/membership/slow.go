@@ -13,6 +13,7 @@ import (
 	"millrace/broker/cluster/retreat"
 	"millrace/broker/cluster/slowparts"
 	"millrace/broker/config"
+	"millrace/broker/replica/replication"
 	"millrace/engine/dirs"
 	"millrace/internal/promtext"
 	"millrace/raft/calls"
@@ -87,6 +88,13 @@ func (c retreatCluster) ReviewAsides() {
 	}
 }
 
+func (c retreatCluster) WaitingForDisk(topics map[[16]byte]bool) []replication.Key {
+	if r := c.replication.Load(); r != nil {
+		return r.WaitingForDisk(topics)
+	}
+	return nil
+}
+
 // SlowParts describes a node that is slower than the others.
 type SlowParts struct {
 	// Parts has its disk, its link, or both.
@@ -95,12 +103,12 @@ type SlowParts struct {
 	SteppedBack bool `json:"stepped_back,omitempty"`
 }
 
-// addSlowParts gives each node the slow parts of it that any node has noticed.
+// addSlowParts gives each node the slow parts of it that any node has noticed. A wait for a full disk is no sign of a slow link.
 func addSlowParts(nodes map[int32]*NodeStatus, healths map[int32]health) {
 	for _, id := range slices.Sorted(maps.Keys(healths)) {
 		nodes[id].Slow.SteppedBack = healths[id].SteppedBack
 		for _, f := range healths[id].Slow {
-			if n := nodes[f.Node]; n != nil && !n.IsSlow(f.Part) {
+			if n := nodes[f.Node]; n != nil && !n.IsSlow(f.Part) && (f.Part != pace.Link || !healths[f.Node].DiskFull) {
 				n.Slow.Parts = append(n.Slow.Parts, f)
 			}
 		}

@@ -25,6 +25,8 @@ func (c *clustered) logStanding(ctx context.Context) {
 	for was := false; pause(ctx, standingInterval) == nil && !c.handOvers.agent.Announced(); {
 		is := c.cutOff()
 		switch {
+		case is && !was && c.meta.Stats().Waiting:
+			c.log.Warn("out of service while its disk takes no metadata: this broker sends producers, and consumers that have read everything, to other replicas")
 		case is && !was && c.diskHolds.Load():
 			c.log.Warn("out of service while its disk stalls: this broker sends producers, and consumers that have read everything, to other replicas")
 		case is && !was:

@@ -5,7 +5,7 @@
 //   - It removes itself from ISRs. A leader may learn of a smaller ISR from the metadata at any time, as after a fencing.
 //   - It keeps leaders from adding it to the ISRs again, after which the controller would return the leaderships to their preferred
 //     replica. With a full disk it refuses their streams. With a slow one it goes on following, so that it is nearly in sync when it
-//     is needed, and asks the leaders to keep it out.
+//     is needed, and asks the leaders to keep it out. It stays in the ISR of a caching partition whose producers do not wait for it.
 //
 // The package starts no goroutine and reads no clock of its own, so the simulated cluster runs it as a broker does.
 package retreat

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"millrace/broker/replica"
+	"millrace/broker/replica/replication"
 	"millrace/raft"
 )
 
@@ -17,6 +18,10 @@ type plan struct {
 	hasRoom func(int32) bool // of another broker: it may take roles
 	// elsewhere reports whether a replica lies on another disk than the full one; nil: none does.
 	elsewhere func(topic raft.UUID, partition int32) bool
+	// unawaited reports whether the producers of a partition do not wait for the slow disk; nil: all do.
+	unawaited func(replication.Key) bool
+	// committed reports whether the successor of a move knows that all records are committed. Only a full disk needs it.
+	committed func(replica.Move) bool
 }
 
 // itemsMax bounds the partitions in one command.
@@ -40,19 +45,31 @@ func (r plan) staysOut(t *raft.Topic, p *raft.Partition) bool {
 	case t.Internal || !r.full:
 		needed = r.img.MinISR(t, p)
 	}
+	return r.successors(p) >= needed
+}
+
+// successors counts the in-sync replicas that can take over from this one.
+func (r plan) successors(p *raft.Partition) (n int) {
 	for _, id := range p.ISR {
 		if r.takesOver(id) {
-			needed--
+			n++
 		}
 	}
-	return needed <= 0
+	return n
+}
+
+// leavesISR is staysOut for a replica that follows. One that delays no producer stays in the ISR, where it is a witness after a crash.
+func (r plan) leavesISR(t *raft.Topic, index int32, p *raft.Partition) bool {
+	return r.staysOut(t, p) && (r.unawaited == nil || !r.unawaited(replication.Key{Topic: t.ID, Partition: index}))
 }
 
 // spare reports whether a partition can do without this broker's replica, which is slow but sound. The in-sync replicas that stay must
-// be at least two and min.insync.replicas, and must not all be in one other rack. A partition always needs a replica that it adds, and
-// all followers while it has no leader that stays, because any of them may be the best successor.
+// be at least min.insync.replicas, and must not all be in one other rack. A partition always needs a replica that it adds, and all
+// followers while it has no leader that stays, because any of them may be the best successor. With min.insync.replicas=1 it needs every
+// replica, because one more fault would let its leader commit alone.
 func (r plan) spare(t *raft.Topic, p *raft.Partition) bool {
-	if slices.Contains(p.Adding, r.self) || p.Leader != r.self && !r.takesOver(p.Leader) {
+	minISR := r.img.MinISR(t, p)
+	if minISR < 2 || slices.Contains(p.Adding, r.self) || p.Leader != r.self && !r.takesOver(p.Leader) {
 		return false
 	}
 	staying, rack, oneRack := 0, "", true
@@ -63,25 +80,30 @@ func (r plan) spare(t *raft.Topic, p *raft.Partition) bool {
 		own := r.img.Broker(id).Rack
 		staying, rack, oneRack = staying+1, own, oneRack && (staying == 0 || own == rack)
 	}
-	return staying >= max(r.img.MinISR(t, p), 2) && (!oneRack || rack == "" || rack == r.img.Broker(r.self).Rack)
+	return staying >= minISR && (!oneRack || rack == "" || rack == r.img.Broker(r.self).Rack)
 }
 
-// givesUp is staysOut for the replicas on the full disk, and false for the others.
-func (r plan) givesUp(t *raft.Topic, index int, p *raft.Partition) bool {
-	return r.staysOut(t, p) && (r.elsewhere == nil || !r.elsewhere(t.ID, int32(index)))
+// isHere reports whether a replica lies on the disk that the broker retreats from.
+func (r plan) isHere(t *raft.Topic, index int) bool {
+	return r.elsewhere == nil || !r.elsewhere(t.ID, int32(index))
 }
 
 // elections returns the next command that elects other leaders for this broker's partitions. It leaves out those
 // without a ready successor.
+//
+// A successor that is left below min.insync.replicas commits nothing. If it inherited uncommitted records, it could not tell consumers
+// where the partition ends until space is freed.
 func (r plan) elections(ready func(replica.Move) bool) raft.ElectLeaders {
 	cmd := raft.ElectLeaders{ControllerEpoch: r.img.Controller.Epoch}
 	r.img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
-			if p.Leader != r.self || !r.givesUp(t, i, p) {
+			if p.Leader != r.self || !r.staysOut(t, p) || !r.isHere(t, i) {
 				continue
 			}
+			commits := r.successors(p) >= r.img.MinISR(t, p)
 			to := slices.IndexFunc(p.Replicas, func(id int32) bool {
-				return slices.Contains(p.ISR, id) && r.takesOver(id) && ready(replica.Move{Topic: t.ID, Partition: int32(i), LeaderEpoch: p.LeaderEpoch, To: id})
+				m := replica.Move{Topic: t.ID, Partition: int32(i), LeaderEpoch: p.LeaderEpoch, To: id}
+				return slices.Contains(p.ISR, id) && r.takesOver(id) && ready(m) && (commits || r.committed(m))
 			})
 			if to < 0 {
 				continue
@@ -102,7 +124,7 @@ func (r plan) departures() (commands []raft.AlterPartitionsV2) {
 	byLeader := map[int32][]raft.ISRChangeV2{}
 	r.img.EachTopic(func(t *raft.Topic) bool {
 		for i, p := range t.Partitions.All() {
-			if p.Leader == r.self || p.Leader == raft.NoLeader || !slices.Contains(p.ISR, r.self) || !r.givesUp(t, i, p) {
+			if p.Leader == r.self || p.Leader == raft.NoLeader || !slices.Contains(p.ISR, r.self) || !r.leavesISR(t, int32(i), p) || !r.isHere(t, i) {
 				continue
 			}
 			change := raft.ISRChange{TopicID: t.ID, Partition: int32(i), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}

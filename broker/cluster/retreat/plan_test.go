@@ -18,6 +18,7 @@ func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
 		fenced, cramped []int32
 		leader          int32
 		isr, elr        []int32
+		uncommitted     bool
 	}{
 		{name: "a leader", replicas: []int32{3, 1, 2}, leader: 1, isr: []int32{1, 2}},
 		{name: "a follower", replicas: []int32{1, 2, 3}, leader: 1, isr: []int32{1, 2}},
@@ -26,6 +27,7 @@ func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
 		{name: "all are full", replicas: []int32{3, 1, 2}, cramped: []int32{1, 2}, leader: 3, isr: []int32{3, 1, 2}},
 		{name: "the next is full too", replicas: []int32{3, 1, 2}, cramped: []int32{1}, leader: 2, isr: []int32{1, 2}},
 		{name: "one of two stays eligible", replicas: []int32{3, 1}, leader: 1, isr: []int32{1}, elr: []int32{3}},
+		{name: "the successors can commit", uncommitted: true, replicas: []int32{3, 1, 2}, leader: 1, isr: []int32{1, 2}},
 		{name: "a coordinator", internal: true, replicas: []int32{3, 1, 2}, leader: 1, isr: []int32{1, 2}},
 		{name: "a coordinator that needs the reserve", internal: true, replicas: []int32{3, 1, 2}, fenced: []int32{2}, leader: 3, isr: []int32{3, 1}},
 	} {
@@ -35,6 +37,7 @@ func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
 			m.Fence(id)
 		}
 		r := plan{img: m.Image, self: 3, full: true, hasRoom: func(id int32) bool { return !slices.Contains(c.cramped, id) }}
+		r.committed = func(replica.Move) bool { return !c.uncommitted }
 		m.Do(r.elections(func(replica.Move) bool { return true }))
 		r.img = m.Image
 		for _, cmd := range r.departures() {
@@ -46,6 +49,17 @@ func TestRetreatGivesUpOnlyWhatOthersCanTake(t *testing.T) {
 		}
 		if out := r.staysOut(m.Topic("t"), p); out == slices.Contains(p.ISR, 3) {
 			t.Errorf("%s: the broker refuses the stream: %v, with ISR %v", c.name, out, p.ISR)
+		}
+	}
+}
+
+func TestFullLeaderLeavesNoUncommittedRecordsToASuccessorThatCannotCommit(t *testing.T) {
+	m := testimage.New(t)
+	m.Do(raft.CreateTopics{Topics: []raft.NewTopic{{Name: "t", ID: raft.UUID{7}, Assignments: [][]int32{{3, 1, 2}}}}})
+	for _, committed := range []bool{false, true} {
+		r := plan{img: m.Image, self: 3, full: true, hasRoom: func(id int32) bool { return id == 1 }, committed: func(replica.Move) bool { return committed }}
+		if cmd := r.elections(func(replica.Move) bool { return true }); (len(cmd.Partitions) > 0) != committed {
+			t.Errorf("all is committed: %t; it proposes %+v", committed, cmd)
 		}
 	}
 }
@@ -106,8 +120,9 @@ func TestSlowReplicaStaysOutOnlyWhereItIsSpare(t *testing.T) {
 	}{
 		{name: "three replicas", replicas: []int32{3, 1, 2}, minISR: "2", want: true},
 		{name: "all are required", replicas: []int32{3, 1, 2}, minISR: "3"},
-		{name: "two replicas", replicas: []int32{3, 1}, minISR: "1"},
-		{name: "another is down", replicas: []int32{3, 1, 2}, minISR: "1", fenced: []int32{2}},
+		{name: "one is enough", replicas: []int32{3, 1, 2}, minISR: "1"},
+		{name: "two replicas", replicas: []int32{3, 1}, minISR: "2"},
+		{name: "another is down", replicas: []int32{3, 1, 2}, minISR: "2", fenced: []int32{2}},
 		{name: "another is about to stop", replicas: []int32{3, 1, 2}, minISR: "2", leaving: []int32{1}},
 		{name: "a follower of four is about to stop", replicas: []int32{1, 2, 3, 4}, minISR: "2", leaving: []int32{2}, want: true},
 		{name: "the leader of four is about to stop", replicas: []int32{1, 2, 3, 4}, minISR: "2", leaving: []int32{1}},

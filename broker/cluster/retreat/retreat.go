@@ -56,6 +56,8 @@ type Retreat struct {
 	// Only Step uses the fields below.
 	holds    map[*dirs.Dir]holdDown
 	metadata metadataRole
+	// committed has the moves whose records this step has found committed, and committedBefore those of the last step.
+	committed, committedBefore map[replica.Move]bool
 }
 
 // New returns the Retreat of a broker whose disks have not been full yet.
@@ -84,8 +86,10 @@ func (r *Retreat) Step(ctx context.Context) {
 	}
 	if !held {
 		r.others.Store(nil)
+		r.committed, r.committedBefore = nil, nil
 		return
 	}
+	r.committed, r.committedBefore = map[replica.Move]bool{}, r.committed
 	roomy := r.findRoom(ctx)
 	hasRoom := func(id int32) bool { return roomy[id] }
 	for _, dir := range full {
@@ -138,7 +142,7 @@ func (r *Retreat) retreatedOthers() map[int32]bool {
 // giveUpRoles hands the roles of the replicas in a directory to the brokers that may take them.
 func (r *Retreat) giveUpRoles(ctx context.Context, dir *dirs.Dir, may func(int32) bool) {
 	current := func() plan {
-		return plan{img: r.o.Cluster.Image(), self: r.o.NodeID, full: true, hasRoom: may, elsewhere: r.o.elsewhere(dir)}
+		return plan{img: r.o.Cluster.Image(), self: r.o.NodeID, full: true, hasRoom: may, elsewhere: r.o.elsewhere(dir), committed: r.staysCommitted}
 	}
 	// The broker leaves the ISRs after each command of elections, before the controller can return those leaderships.
 	left, handed := r.leaveISRs(ctx, current()), 0
@@ -157,6 +161,12 @@ func (r *Retreat) giveUpRoles(ctx context.Context, dir *dirs.Dir, may func(int32
 	if left+handed > 0 {
 		r.o.Logger.Warn("partitions handed over because the disk is full", "dir", dir.Path(), "leaderships", handed, "isrs_left", left)
 	}
+}
+
+// staysCommitted is plan.committed. The followers have had the time between two steps to learn of the high watermark.
+func (r *Retreat) staysCommitted(m replica.Move) bool {
+	r.committed[m] = replica.HandOver{Set: r.o.Partitions()}.Committed(m)
+	return r.committed[m] && r.committedBefore[m]
 }
 
 // leaveISRs removes this broker from the ISRs of the partitions that it follows and that can do without it, and returns

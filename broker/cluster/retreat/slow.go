@@ -39,6 +39,8 @@ type Peers interface {
 	ProposeAt(ctx context.Context, broker int32, p Proposal) (Outcome, error)
 	// ReviewAsides is that of replication.Node.
 	ReviewAsides()
+	// WaitingForDisk is that of replication.Node.
+	WaitingForDisk(topics map[[16]byte]bool) []replication.Key
 }
 
 // SlowOptions are the options of NewSlow. All are required.
@@ -68,7 +70,8 @@ type Slow struct {
 	answers  map[int32]Peer      // of the last comparison
 	usual    map[int32]float64   // pace.Usual of the other brokers; their last CommitMillis unless this one has stepped back
 	lagged   map[int32]time.Time // when each broker was last in a Pace.Lagging
-	reviewed *raft.Image         // for which the streams have last been reviewed; nil if they must be again
+	waits    streamWaits
+	reviewed *raft.Image // for which the streams have last been reviewed; nil if they must be again
 }
 
 // stepBack is the state of a broker that has stepped back. It is immutable.
@@ -76,11 +79,12 @@ type stepBack struct {
 	dir       *dirs.Dir
 	confirmed bool           // no other broker has stepped back, so the roles may go
 	leaving   map[int32]bool // the other brokers that may soon leave their ISRs: they have said so, or they lag
+	caching   cachingView
 }
 
 // NewSlow returns the Slow of a broker that has not stepped back.
 func NewSlow(o SlowOptions) *Slow {
-	return &Slow{o: o, hold: holdDown{slow: true}, usual: map[int32]float64{}, lagged: map[int32]time.Time{}}
+	return &Slow{o: o, hold: holdDown{slow: true}, usual: map[int32]float64{}, lagged: map[int32]time.Time{}, waits: streamWaits{}}
 }
 
 // Active reports whether the broker has stepped back. It does not block.
@@ -100,9 +104,9 @@ func (s *Slow) StaysOut(key replication.Key) bool {
 		return false
 	}
 	img := s.o.Cluster.Image()
-	p := plan{img: img, self: s.o.NodeID, slow: true, hasRoom: func(id int32) bool { return b.countsOn(img, id) }}
+	p := plan{img: img, self: s.o.NodeID, slow: true, hasRoom: func(id int32) bool { return b.countsOn(img, id) }, unawaited: b.caching.unawaited}
 	t := img.TopicByID(key.Topic)
-	return t.Partition(key.Partition) != nil && p.staysOut(t, t.Partition(key.Partition))
+	return t.Partition(key.Partition) != nil && p.leavesISR(t, key.Partition, t.Partition(key.Partition))
 }
 
 // countsOn reports whether another broker is expected to stay in its ISRs.
@@ -119,12 +123,12 @@ func (s *Slow) Step(ctx context.Context) {
 	due := s.o.Now().Sub(s.compared).Abs() >= compareInterval || was != nil && !was.confirmed
 	if due && (was != nil || own.Suspect() || s.o.Periods.Open() != nil) {
 		s.compare(ctx, own, dir)
-		s.review()
 	}
-	b := s.back.Load()
-	if b == nil {
+	if !s.Active() {
 		return
 	}
+	b := s.watchCaching()
+	s.review()
 	if e := b.dir.Engine(); e != nil {
 		engine.Probe(e.Shards()[0]) // a disk without commits would look healthy
 	}
@@ -138,8 +142,19 @@ func (s *Slow) Step(ctx context.Context) {
 	}
 	// The metadata goes first, because every command would wait for this disk. With a single other node it does so in any case.
 	if len(s.answers) < 2 || !s.metadata.transfer(&s.o.Options, b.dir, may, "slow") {
-		s.giveUpRoles(ctx, b.dir, may)
+		s.giveUpRoles(ctx, b.dir, may, func(key replication.Key) bool { return was.caching.unawaited(key) || b.caching.unawaited(key) })
 	}
+}
+
+// watchCaching samples the streams of the caching topics, and returns the state with the result. The broker must have stepped back.
+func (s *Slow) watchCaching() *stepBack {
+	next, topics := *s.back.Load(), cachingTopics(s.o.Partitions())
+	view := cachingView{topics, s.waits.note(s.o.Now(), s.o.Peers.WaitingForDisk(topics))}
+	if !view.equal(next.caching) {
+		next.caching, s.reviewed = view, nil
+		s.back.Store(&next)
+	}
+	return &next
 }
 
 // review has the streams ask StaysOut again if its result may have changed.
@@ -205,13 +220,14 @@ func (s *Slow) goOn(b *stepBack, alone, adequate bool) {
 	if why != "" {
 		s.hold.active = false
 		s.back.Store(nil)
+		clear(s.waits)
 		if b.confirmed {
 			s.o.Peers.ReviewAsides()
 			s.o.Logger.Info("this broker no longer steps back: it catches up and rejoins its ISRs", "dir", b.dir.Path(), "reason", why)
 		}
 		return
 	}
-	next := &stepBack{dir: b.dir, confirmed: true, leaving: map[int32]bool{}}
+	next := &stepBack{dir: b.dir, confirmed: true, leaving: map[int32]bool{}, caching: b.caching}
 	maps.Copy(next.leaving, b.leaving)
 	for id, p := range s.answers {
 		next.leaving[id] = p.Leaving || s.compared.Sub(s.lagged[id]) < lagMemory

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"millrace/broker/replica"
+	"millrace/broker/replica/replication"
 	"millrace/engine/dirs"
 	"millrace/raft"
 )
@@ -47,8 +48,8 @@ func OutcomeOf(r raft.Result) Outcome {
 //
 // This node learns of each change only after several writes to its slow disk. Producers would wait at it meanwhile, and the controller
 // would return the leaderships before it has left their ISRs. So another node proposes the commands, and this one goes on from their outcomes.
-func (s *Slow) giveUpRoles(ctx context.Context, dir *dirs.Dir, may func(int32) bool) {
-	p := plan{img: s.o.Cluster.Image(), self: s.o.NodeID, slow: true, hasRoom: may, elsewhere: s.o.elsewhere(dir)}
+func (s *Slow) giveUpRoles(ctx context.Context, dir *dirs.Dir, may func(int32) bool, unawaited func(replication.Key) bool) {
+	p := plan{img: s.o.Cluster.Image(), self: s.o.NodeID, slow: true, hasRoom: may, elsewhere: s.o.elsewhere(dir), unawaited: unawaited}
 	ids := slices.Sorted(maps.Keys(s.answers))
 	i := slices.IndexFunc(ids, p.takesOver)
 	if i < 0 || p.img.Index < s.proposed {

@@ -14,7 +14,8 @@ const windowSeconds = 5
 // commitTurns is the number of an event loop's turns that a commit may span, because the loop submits its write and its flush.
 const commitTurns = 4
 
-// hangAfter is the age from which a commit says nothing about the pace. Its disk hangs, and is fenced or taken offline instead.
+// hangAfter is the age from which a commit no longer makes its disk slow. That disk hangs, and is fenced or taken offline instead. It
+// still explains why leaders wait for this node.
 const hangAfter = 2 * time.Second
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
@@ -42,7 +43,13 @@ func (w *diskWindow) add(shards []*engine.Shard, length, turn time.Duration) {
 		sum.Busy, sum.DeviceRate = max(sum.Busy, is.Busy-was.Busy), is.DeviceRate
 		w.last[i], age = is, max(age, s.FlushAge())
 	}
-	if sum.Groups == 0 && age < hangAfter { // a commit may take longer than a second
+	w.addSum(sum, age, length, turn)
+}
+
+// addSum appends the work of all shards in a second. age is that of the oldest unfinished commit.
+func (w *diskWindow) addSum(sum engine.Work, age, length, turn time.Duration) {
+	hangs := sum.Groups == 0 && age >= hangAfter
+	if sum.Groups == 0 { // a commit may take longer than a second
 		sum.Groups, sum.GroupTime, sum.Busy = 1, age, age
 	}
 	commit := sum.GroupTime / time.Duration(max(sum.Groups, 1))
@@ -51,6 +58,9 @@ func (w *diskWindow) add(shards []*engine.Shard, length, turn time.Duration) {
 		CommitMillis: millis(commit), LeastMillis: millis(max(commit-commitTurns*turn, 0)), Busy: min(sum.Busy.Seconds()/length.Seconds(), 1),
 		WALRate: float64(sum.WALBytes) / length.Seconds(), Rate: float64(sum.WALBytes+sum.SegmentBytes+sum.OtherBytes) / length.Seconds(),
 		DeviceRate: float64(sum.DeviceRate),
+	}
+	if hangs {
+		w.seconds[0].LeastMillis = 0
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/cluster/pace"
+	"millrace/engine"
 )
 
 func TestOneStallRaisesTheMeanButNotTheLeastTime(t *testing.T) {
@@ -33,5 +34,16 @@ func TestOnlyALastingWaitForAFollowerCounts(t *testing.T) {
 	}
 	if got := w.lasting(); !maps.Equal(got, map[int32]float64{2: 200}) {
 		t.Error(got)
+	}
+}
+
+func TestAHangingDiskIsNeitherSlowNorASlowLink(t *testing.T) {
+	var w diskWindow
+	for second := range time.Duration(8) {
+		w.addSum(engine.Work{}, (second+1)*time.Second, time.Second, 0)
+	}
+	leader := pace.Pace{CommitMillis: 1, FollowerMillis: map[int32]float64{2: 60_000}}
+	if found := pace.Diagnose(map[int32]pace.Pace{1: leader, 2: w.pace()}); found != nil {
+		t.Error(found)
 	}
 }

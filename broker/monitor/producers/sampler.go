@@ -87,7 +87,7 @@ func (s *sampler) countLacking(p *replica.Partition, flushed int64) (follower in
 	_, isr := p.Followers()
 	for _, id := range isr {
 		lag, follows := p.FollowerLag(id)
-		if !follows {
+		if !follows || p.FollowerRefuses(id) { // no slow part explains the wait for a full disk
 			continue
 		}
 		s.lacking[id] += max(0, lag-(p.Log().AppendedEnd()-flushed))

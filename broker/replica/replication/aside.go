@@ -16,6 +16,27 @@ func (n *Node) ReviewAsides() {
 	}
 }
 
+// WaitingForDisk returns the followed partitions of some topics that have received records which they cannot acknowledge yet.
+func (n *Node) WaitingForDisk(topics map[[16]byte]bool) (waiting []Key) {
+	if len(topics) == 0 {
+		return nil
+	}
+	n.mu.Lock()
+	receivers := slices.Collect(maps.Keys(n.receivers))
+	n.mu.Unlock()
+	for _, r := range receivers {
+		r.mu.Lock()
+		for _, in := range r.streams {
+			// The log's own AckEnd is what the replica would acknowledge in the ISR.
+			if topics[in.key.Topic] && (in.state == stalled || in.state == taking && in.p.Log().AckEnd() < in.logEnd) {
+				waiting = append(waiting, in.key)
+			}
+		}
+		r.mu.Unlock()
+	}
+	return waiting
+}
+
 // staysOut reports whether the leader of a stream must keep this replica out of the ISR.
 func (r *Receiver) staysOut(in *leaderStream) bool {
 	return r.n.o.StaysOut != nil && r.n.o.StaysOut(in.key)

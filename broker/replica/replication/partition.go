@@ -17,11 +17,12 @@ type Partition interface {
 
 	OpenStream(follower int32) (s replica.StreamID, logStart, hw int64, err error)
 	Offered(s replica.StreamID, o replica.Offer) (replica.Verdict, error)
-	Acknowledged(s replica.StreamID, sent, stored, logStart int64, into *replica.Collection) error
+	Acknowledged(s replica.StreamID, stored, logStart int64, into *replica.Collection) error
 	IsCurrentStream(s replica.StreamID) bool
 	CloseStream(s replica.StreamID)
 	FollowerStopped(s replica.StreamID)
 	FollowerRefused(s replica.StreamID)
+	FollowerThrottled(s replica.StreamID)
 	Log() *engine.Log
 	HighWatermark() int64
 	LeaderEpoch() (epoch int32, leading bool)

@@ -135,7 +135,7 @@ func (p *testPartition) Offered(s replica.StreamID, o replica.Offer) (replica.Ve
 	return replica.Verdict{Kind: replica.Cut, Epoch: e, Offset: end}, nil
 }
 
-func (p *testPartition) Acknowledged(s replica.StreamID, _, stored, logStart int64, _ *replica.Collection) error {
+func (p *testPartition) Acknowledged(s replica.StreamID, stored, logStart int64, _ *replica.Collection) error {
 	p.heard.Store(logStart)
 	if other := p.node.c.replicaOf(s.Follower, p.key); other != nil {
 		in := replica.LeaderStream{Leader: p.node.id, LeaderEpoch: s.LeaderEpoch, Generation: s.Generation}
@@ -171,6 +171,8 @@ func (p *testPartition) IsCurrentStream(s replica.StreamID) bool {
 
 func (p *testPartition) FollowerStopped(replica.StreamID) {}
 func (p *testPartition) FollowerRefused(replica.StreamID) {}
+
+func (p *testPartition) FollowerThrottled(replica.StreamID) {}
 
 func (p *testPartition) CloseStream(s replica.StreamID) {
 	p.mu.Lock()

@@ -251,7 +251,7 @@ func (s *Sender) onAck(o *followerStream, m *message) {
 	if o.asked.aside {
 		m.logStart = replica.StaysOut
 	}
-	if err := o.p.Acknowledged(o.streamID, o.next, m.stored, m.logStart, &s.acked); err != nil {
+	if err := o.p.Acknowledged(o.streamID, m.stored, m.logStart, &s.acked); err != nil {
 		s.refused(o, err)
 		return
 	}
@@ -469,6 +469,7 @@ func (s *Sender) hold(o *followerStream) {
 	if s.held.len() == 0 {
 		s.heldUntil = s.now.Add(holdDelay)
 	}
+	o.p.FollowerThrottled(o.streamID)
 	o.queuedIn = o.window
 	s.held.push(o)
 }

@@ -36,7 +36,6 @@ type Follower struct {
 	// stored is the greatest end that the follower acknowledged since its registration and in this epoch; -1 if none.
 	// A truncation lowers it. Invariant: members of the ISR are never truncated below it.
 	stored   int64
-	sent     int64 // end of the records that had been sent to it at its last acknowledgement
 	logStart int64 // last reported log start; -1 if none
 	times    times
 	heir     heir
@@ -85,9 +84,6 @@ func (f *Follower) Acknowledge(stored, hw, end int64, now time.Time) {
 	f.times.keepPace(f.stored, end, now)
 }
 
-// NoteSent records the end of the records that the stream has sent.
-func (f *Follower) NoteSent(end int64) { f.sent = end }
-
 // LogStart returns the log start that the follower has reported, or -1.
 func (f *Follower) LogStart() int64 { return f.logStart }
 
@@ -102,6 +98,12 @@ func (f *Follower) Close(leaderHasRecords bool) {
 
 // MarkRefusing records that the follower has refused a stream, for example because its disk is full.
 func (f *Follower) MarkRefusing() { f.refuses = true }
+
+// Refuses reports whether the follower has refused its last stream.
+func (f *Follower) Refuses() bool { return f.refuses }
+
+// NoteThrottled records that a throttle holds the follower's records back, so that the time until now is no stall.
+func (f *Follower) NoteThrottled() { f.times.watched = false }
 
 // MarkLost records that the follower lacks records that it has acknowledged, or cannot serve them. It must leave ISR and ELR.
 func (f *Follower) MarkLost() { f.lost = true }

@@ -61,15 +61,12 @@ func (l *Leader) Look(r *Round, log Offsets) Outcome {
 		l.reviewHeirs(log.HighWatermark, r.Now)
 	}
 	l.reviewJoins(r, log)
-	fault := followersSuspected
-	if r.Stalls != nil {
-		fault = r.Stalls.observe(l, log.End, r.Lag)
-	}
+	suspected := r.Stalls != nil && r.Stalls.observe(l, log.End, r.Lag)
 	switch p := &l.proposal; {
 	case p.sent, p.isr == nil && r.Now.Before(p.notBefore):
 		return Unchanged
 	case p.isr == nil:
-		wanted := l.admitJoins(l.chooseISR(r, log, fault), log.HighWatermark, r.Now)
+		wanted := l.admitJoins(l.chooseISR(r, log, suspected), log.HighWatermark, r.Now)
 		if !l.mustPropose(wanted, r.NamesLost) {
 			return l.idleOutcome(log.End)
 		}
@@ -90,7 +87,7 @@ func (l *Leader) reviewJoins(r *Round, log Offsets) {
 }
 
 // chooseISR measures the lag of each follower, and returns the ISR that the leader wants.
-func (l *Leader) chooseISR(r *Round, log Offsets, fault suspicion) []int32 {
+func (l *Leader) chooseISR(r *Round, log Offsets, leaderSuspected bool) []int32 {
 	wanted := l.isr
 	for i := range l.followers {
 		f := &l.followers[i]
@@ -100,9 +97,9 @@ func (l *Leader) chooseISR(r *Round, log Offsets, fault suspicion) []int32 {
 			r.Lagging = append(r.Lagging, f.id)
 		}
 		switch behind := f.lost || f.times.lags(r.Now, r.Lag); {
-		case in && behind && fault == followersSuspected:
+		case in && behind && !leaderSuspected:
 			wanted = slices.DeleteFunc(slices.Clone(wanted), func(id int32) bool { return id == f.id })
-		case !in && !behind && fault != undecided && l.MayJoin(f, log): // a follower that lags would leave again at once
+		case !in && !behind && l.MayJoin(f, log): // a follower that lags would leave again at once
 			wanted = append(slices.Clip(wanted), f.id)
 		}
 	}

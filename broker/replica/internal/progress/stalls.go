@@ -38,49 +38,23 @@ func (s *Stalls) Blamed() []int32 {
 	return slices.Sorted(maps.Keys(s.before))
 }
 
-// suspicion says which side seems to be at fault if followers lag.
-type suspicion uint8
-
-const (
-	followersSuspected suspicion = iota
-	leaderSuspected              // the leader must not remove followers that lag
-	undecided                    // nor admit one that stores a backlog, which would end the stall of the ISR
-)
-
-// observe adds a partition to the pass. A follower that is only slow does not count as stalled: a new leader would lack all
-// that it has not copied.
-func (s *Stalls) observe(l *Leader, end int64, lag Lag) suspicion {
+// observe adds a partition to the pass, and reports whether the fault seems to be the leader's, which must then not remove followers that
+// lag. A follower that is only slow does not count as stalled: a new leader would lack all that it has not copied. Nor does one that
+// has said why it stores nothing.
+func (s *Stalls) observe(l *Leader, end int64, lag Lag) (leaderSuspected bool) {
 	for i := range l.followers {
 		f := &l.followers[i]
-		f.times.observeStall(f.stored, end, (!f.sound() || f.refuses) && !slices.Contains(l.isr, f.id), s.clock)
+		f.times.observeStall(f.stored, end, f.refuses || !f.sound() && !slices.Contains(l.isr, f.id), s.clock)
 	}
 	length, limit, all := l.commonStall(s.clock, lag)
 	if !all || length < limit/2 || disabledrules.LeadAlone {
-		for i := range l.followers {
-			l.followers[i].times.backlog = l.followers[i].sent
-		}
-		return followersSuspected
+		return false
 	}
-	s.addStalled(l, length, limit)
-	switch {
-	case len(s.before) >= 2:
-		s.overdue = s.overdue || length >= max(limit, stallMin)
-		return leaderSuspected
-	case s.awaitsBacklog(l, end, length, limit):
-		return undecided
+	if s.addStalled(l, length, limit); len(s.before) < 2 {
+		return false
 	}
-	return followersSuspected
-}
-
-// awaitsBacklog reports whether the verdict must wait for a slow follower outside the ISR. What that one stores may have arrived before
-// the fault, so it clears the leader only with a record that was sent later. The wait doubles the pause of acks=all at most.
-//
-// A leader that cannot commit alone need not wait, because its last in-sync follower stays in the ELR and can still succeed it.
-func (s *Stalls) awaitsBacklog(l *Leader, end int64, length, limit time.Duration) bool {
-	return l.minISR == 1 && length < 2*limit && l.any(func(f *Follower) bool {
-		return !slices.Contains(l.isr, f.id) && f.sound() && !f.refuses && f.stored < end && f.stored <= f.times.backlog &&
-			s.clock-f.times.storedAt <= length+limit/2
-	})
+	s.overdue = s.overdue || length >= max(limit, stallMin)
+	return true
 }
 
 // commonStall returns for how long no in-sync follower has stored anything, and the time after which the first one would leave

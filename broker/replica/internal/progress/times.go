@@ -32,8 +32,6 @@ type times struct {
 	watched    bool // storedAt is set
 	seenStored int64
 	storedAt   time.Duration
-	// backlog is the end of what had been sent to the follower when the stall of the in-sync followers began to count.
-	backlog int64
 }
 
 func newTimes(end int64, now time.Time) times {
