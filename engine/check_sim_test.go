@@ -247,7 +247,7 @@ func TestRepairEndsEveryDamage(t *testing.T) {
 		}
 	}
 	t.Logf("%d directories repaired, %d logs cut; %d starts before", repaired, lost, started)
-	if !testseed.Replaying() && (repaired == 0 || lost == 0) {
+	if testseed.AreFixed() && (repaired == 0 || lost == 0 && !testing.Short()) {
 		t.Error("nothing was damaged")
 	}
 }
@@ -357,7 +357,7 @@ func TestRepairCanBeInterrupted(t *testing.T) {
 		}
 	})
 	t.Logf("interrupted %d times", interrupted)
-	if !testseed.Replaying() && interrupted == 0 {
+	if testseed.AreFixed() && interrupted == 0 {
 		t.Error("never interrupted")
 	}
 }

@@ -625,10 +625,10 @@ func TestCompactionKeepsTheNewestOfEachKey(t *testing.T) {
 		s.disk.Kill()
 	}
 	t.Logf("%d of %d records removed in %d compactions; power cuts by window %v", gone, total, swaps, cuts)
-	if count > 1 && (gone < total/4 || swaps < count) {
+	if testseed.AreFixed() && (gone < total/4 || swaps < count) {
 		t.Fatalf("only %d of %d records removed in %d compactions: the test tests too little", gone, total, swaps)
 	}
-	if count >= 80 && cuts[window.Compaction] < cutsWanted {
+	if testseed.AreFixed() && count >= 80 && cuts[window.Compaction] < cutsWanted {
 		t.Errorf("only %d crashes in %v", cuts[window.Compaction], window.Compaction)
 	}
 }

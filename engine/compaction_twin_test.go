@@ -111,7 +111,7 @@ func TestPassesWithFewKeysAgreeWithATwin(t *testing.T) {
 		s.disk.Kill()
 	}
 	t.Logf("%d records removed in %d passes with %d power cuts, %d of them behind a clean part", gone, passes, crashes, recalled)
-	if count > 1 && (passes < 20*count || crashes < count || recalled < crashes/2) {
+	if testseed.AreFixed() && (passes < 20*count || crashes < count || recalled < crashes/2) {
 		t.Fatal("the test tests too little")
 	}
 }

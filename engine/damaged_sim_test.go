@@ -53,7 +53,7 @@ func TestServiceGoesOnBesideDamage(t *testing.T) {
 		s.disk.Kill()
 	})
 	t.Logf("%d logs damaged, %d repairs interrupted", hit, interrupted)
-	if !testseed.Replaying() && (hit == 0 || interrupted == 0) {
+	if testseed.AreFixed() && (hit == 0 || interrupted == 0) {
 		t.Error("nothing was damaged, or no repair interrupted")
 	}
 }

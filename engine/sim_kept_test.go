@@ -197,7 +197,7 @@ func TestKeptFilesAreErased(t *testing.T) {
 		s.keeps = true
 		files += s.erase()
 	})
-	if (files == 0 || files < *checkSeeds && !testing.Short()) && !testseed.Replaying() {
+	if (files == 0 || files < *checkSeeds && !testing.Short()) && testseed.AreFixed() {
 		t.Errorf("only %d files were kept", files)
 	}
 }

@@ -1440,17 +1440,17 @@ func TestCrashesLoseNothingAcknowledged(t *testing.T) {
 		s.run(6, 150)
 		cached, busy = cached+s.cache.hits, busy+s.fetch.busy
 	}
-	if t.Logf("reads of kept files beside other work: %d", busy); busy == 0 && !testseed.Replaying() {
+	if t.Logf("reads of kept files beside other work: %d", busy); busy == 0 && testseed.AreFixed() {
 		t.Error("the engine has never gone on during a read of a kept file: the simulation does not test that")
 	}
-	if t.Logf("reads from the cache: %d", cached); cached == 0 && !testseed.Replaying() {
+	if t.Logf("reads from the cache: %d", cached); cached == 0 && testseed.AreFixed() {
 		t.Error("no read has met the cache: the simulation does not test it")
 	}
 	t.Logf("a whole group behind a torn one: %d recoveries", holes)
 	for w, n := range cuts[:window.Compaction] {
 		t.Logf("crashes in %-14v %d", window.ID(w), n)
 	}
-	if n < 1500 || testseed.Replaying() {
+	if n < 1500 || !testseed.AreFixed() {
 		return
 	}
 	if holes < cutsWanted {

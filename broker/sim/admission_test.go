@@ -46,8 +46,8 @@ func (n *node) pumpAdmission() {
 func (w *world) checkAdmissions() {
 	for _, n := range w.nodes {
 		idle := func() bool { s := n.admission.Stats(); return s.Waiting == 0 && s.GrantedBytes == 0 }
-		if n.admission != nil && !w.until(time.Second, idle) {
-			w.fail("node %d: turns are left in the admission: %+v", n.id, n.admission.Stats())
+		if n.admission != nil && !w.recovers(time.Second, idle) {
+			w.stuck("node %d: turns are left in the admission: %+v", n.id, n.admission.Stats())
 		}
 	}
 }
@@ -61,7 +61,7 @@ func bulky(p *plan) {
 // TestProducersThatAreHeldBackKeepTheirOrder, on leaders and on followers, and lose nothing.
 func TestProducersThatAreHeldBackKeepTheirOrder(t *testing.T) {
 	all := runSeeds(t, 60, func(uint64) []func(*plan) { return []func(*plan){bulky} })
-	if !testseed.Replaying() && all.held == 0 {
+	if testseed.AreFixed() && all.held == 0 {
 		t.Error("no request has waited for its turn")
 	}
 }

@@ -84,7 +84,7 @@ func TestCachingClusters(t *testing.T) {
 	all := runSeeds(t, *cachingSeeds, func(seed uint64) []func(*plan) {
 		return []func(*plan){crowded(seed), cachingThroughCrashes, func(p *plan) { p.compares = p.compares || seed%2 == 0 }}
 	})
-	if !testing.Short() && !testseed.Replaying() && (all.cachedLost == 0 || all.cachedLost == all.cachedCrashes) {
+	if !testing.Short() && testseed.AreFixed() && (all.cachedLost == 0 || all.cachedLost == all.cachedCrashes) {
 		t.Errorf("of %d crashes of all replicas, %d have lost records", all.cachedCrashes, all.cachedLost)
 	}
 }

@@ -33,8 +33,8 @@ func electUncompacted(seed uint64) outcome {
 		}}})
 		page := w.ledger.order[0]
 		await := func(what string, ok func(p *raft.Partition) bool) {
-			if !w.until(time.Minute, func() bool { return ok(w.ledger.image(page)) }) {
-				w.fail("no progress while waiting for %s: %s", what, w.describe())
+			if !w.recovers(time.Minute, func() bool { return ok(w.ledger.image(page)) }) {
+				w.stuck("no progress while waiting for %s: %s", what, w.describe())
 			}
 		}
 		w.pass(w.between(time.Second, 3*time.Second))
@@ -77,7 +77,7 @@ func TestUncleanElectionLeavesCompactedReplicasEqual(t *testing.T) {
 	}
 	for seed := range testseed.Range(t, n) {
 		o := electUncompacted(seed)
-		if printIfReplaying(o); o.fault != "" {
+		if printIfReplaying(o); o.fails(seed, n) {
 			t.Fatal(o.fault)
 		}
 	}
@@ -141,7 +141,7 @@ func acceptLossOfCompacted(story string, second func(*world)) outcome {
 			p.last.key, p.last.tombstone = key, tombstone
 		}
 		copied := func() {
-			if !w.until(time.Minute, func() bool {
+			if !w.recovers(time.Minute, func() bool {
 				if m.acceptLosses(); w.stats.unclean > 0 && second != nil {
 					second(w)
 					second = nil
@@ -149,7 +149,7 @@ func acceptLossOfCompacted(story string, second func(*world)) outcome {
 				all := m.copies()
 				return len(all) == 1 && len(all[0].batches) > 0 && all[0].batches[len(all[0].batches)-1].is(p.last)
 			}) {
-				w.fail("the mirror makes no progress: %s", w.describe())
+				w.stuck("the mirror makes no progress: %s", w.describe())
 			}
 		}
 		lossStories[story](w, p, put, copied)

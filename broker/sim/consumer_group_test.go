@@ -120,8 +120,8 @@ func (g *consumerGroup) commit(c *requests, member string, epoch int32, p partID
 
 // finish waits until every member is stable and each partition has one owner.
 func (g *consumerGroup) finish() {
-	if !g.w.until(60*time.Second, func() bool { return g.unsettled() == "" }) {
-		g.w.fail("group %s does not settle: %s %s", g.id, g.unsettled(), g.describe())
+	if !g.w.recovers(60*time.Second, func() bool { return g.unsettled() == "" }) {
+		g.w.stuck("group %s does not settle: %s %s", g.id, g.unsettled(), g.describe())
 	}
 	for _, m := range g.members {
 		m.stopped = true

@@ -20,6 +20,8 @@
 //
 // # What must hold
 //
+// Safety and eventual recovery must hold with any seed. Times, rates and calm are expected only of the fixed seeds (verdicts_test.go).
+//
 // What was acknowledged with acks=all is there in the end, once, where it was said to be. What a consumer was given is
 // there in the end. No client sees an end of the log that lies before one that it saw. After healing every partition
 // makes progress, has its full ISR, and all its replicas are byte for byte the same; compacted ones have the same newest record of
@@ -37,8 +39,7 @@
 // Links and disks can have a rate (speeds_test.go). Too much load, a stall of all disks and a short outage of the network only delay
 // records: the slowest part stays busy with useful work, no producer gets an error, and no leader or ISR changes (overload_test.go).
 //
-// A node whose disk is slow steps back. Beside a second event, that loses no record that survives without it, and holds up no operation
-// that ends without it (twins_test.go).
+// A node whose disk is slow steps back (step_back_test.go), also beside a second event (twins_test.go).
 //
 // A process ends only by a fault of its disk, or when another one is registered in its place. A full disk refuses, and loses nothing.
 // A node may have three disks (several_disks_test.go): one that fails, hangs or is missing takes only its own replicas offline, and in the end

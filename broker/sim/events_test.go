@@ -63,15 +63,6 @@ func (w *world) until(d time.Duration, ok func() bool) bool {
 	return ok()
 }
 
-// await lets time go by until ok, and ends the run after a minute. It looks every millisecond, so that it misses no short state.
-func (w *world) await(what string, ok func() bool) {
-	for end := w.now + time.Minute; !ok(); w.pass(ms) {
-		if w.now > end {
-			w.fail("no progress while waiting for %s: %s", what, w.describe())
-		}
-	}
-}
-
 // between draws a time.
 func (w *world) between(from, to time.Duration) time.Duration {
 	return from + time.Duration(w.rng.Int64N(int64(to-from)+1))
@@ -82,14 +73,6 @@ func (w *world) chance(n int) bool { return w.rng.IntN(100) < n }
 
 // wall is the time of day.
 func (w *world) wall() time.Time { return time.Unix(1_700_000_000, 0).Add(w.now) }
-
-// failure is what a run ends with when a rule is broken.
-type failure string
-
-// fail ends the run.
-func (w *world) fail(format string, args ...any) {
-	panic(failure(fmt.Sprintf("at %v: ", w.now) + fmt.Sprintf(format, args...)))
-}
 
 // tracef notes an event for people. The hash of all of them tells whether two runs were the same.
 func (w *world) tracef(format string, args ...any) {

@@ -117,7 +117,7 @@ func (s *succession) command(c raft.Command) {
 
 func (s *succession) expect(what string, is func(*raft.Partition) bool) {
 	if !s.until(15*time.Second, func() bool { return is(s.ledger.image(s.p)) }) {
-		s.fail("no progress: expected that %s: %s", what, s.describe())
+		s.miss("no progress: expected that %s: %s", what, s.describe())
 	}
 }
 
@@ -158,14 +158,15 @@ func runHandOver(seed uint64, kind string) outcome {
 		s.p.weak = nil // a failure in arrange may have lost some
 		w.pass(time.Second)
 		if !w.until(5*time.Second, func() bool { return s.lacksAcknowledged(behind) }) || w.ledger.image(s.p).Leader != s.leader.id {
-			w.fail("no progress: node %d does not fall behind node %d: %s", behind.id, s.leader.id, w.describe())
+			w.miss("no progress: node %d does not fall behind node %d: %s", behind.id, s.leader.id, w.describe())
 		}
 		h.begin(s)
 		if !w.until(h.within, func() bool { return w.ledger.image(s.p).Leader != s.leader.id }) || w.log.Head().Broker(s.leader.id).Fenced {
-			w.fail("no progress: node %d has not handed over within %v: %s", s.leader.id, h.within, w.describe())
+			w.miss("no progress: node %d has not handed over within %v: %s", s.leader.id, h.within, w.describe())
 		}
+		planned := w.missed == "" // otherwise a fencing or the end of the leader's patience may have changed the leader
 		w.pass(2 * time.Second)
-		if w.heal(); w.stats.weakLost > 0 {
+		if w.heal(); planned && w.stats.weakLost > 0 {
 			w.fail("%d batches that were acknowledged with acks=1 are lost", w.stats.weakLost)
 		}
 	})
@@ -173,11 +174,8 @@ func runHandOver(seed uint64, kind string) outcome {
 
 func TestPlannedHandOversLoseNothing(t *testing.T) {
 	for _, kind := range slices.Sorted(maps.Keys(plannedHandOvers)) {
-		for _, seed := range testseed.List(*handOverSeeds) {
-			o := runHandOver(seed, kind)
-			if printIfReplaying(o); o.fault != "" {
-				t.Errorf("%s: %s\n%s", kind, o.fault, testseed.Hint(t, seed))
-			}
+		for _, seed := range testseed.WithFixed(*handOverSeeds) {
+			runHandOver(seed, kind).judge(t, kind, seed, *handOverSeeds)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestDamagedNodesHeal(t *testing.T) {
 			}
 		}}
 	})
-	if !testseed.Replaying() && !testing.Short() && (all.spliced == 0 || all.rebuilt == 0 || all.cured == 0) {
+	if testseed.AreFixed() && !testing.Short() && (all.spliced == 0 || all.rebuilt == 0 || all.cured == 0) {
 		t.Errorf("%d ranges were healed, %d replicas rebuilt, and %d disks kept", all.spliced, all.rebuilt, all.cured)
 	}
 }

@@ -222,17 +222,17 @@ func TestLibrdkafkaKeepsItsEpochThroughPassingFaults(t *testing.T) {
 	all := runSeeds(t, *rdkafkaSeeds, func(seed uint64) []func(*plan) {
 		return [][]func(*plan){{passing}, {passing}, {reelecting}, {growing}}[seed%4]
 	})
-	if all.epochsRaised > 0 || all.retried == 0 && !testseed.Replaying() {
+	if all.epochsRaised > 0 || all.retried == 0 && testseed.AreFixed() {
 		t.Errorf("the client raised its epoch %d times, and retried %d batches", all.epochsRaised, all.retried)
 	}
-	if (all.checked == 0 || all.parked == 0 || all.paused == 0) && !testseed.Replaying() {
+	if (all.checked == 0 || all.parked == 0 || all.paused == 0) && testseed.AreFixed() {
 		t.Errorf("checkers took %d steps, %d requests were parked, and connections paused %d times", all.checked, all.parked, all.paused)
 	}
 }
 
 func TestLibrdkafkaKeepsItsEpochWhileAnOnlyReplicaIsStopped(t *testing.T) {
 	for seed := range testseed.Range(t, 4) {
-		if o := stopOnlyReplica(seed); o.fault != "" || o.stats.epochsRaised > 0 {
+		if o := stopOnlyReplica(seed); o.fails(seed, 4) || o.stats.epochsRaised > 0 {
 			t.Errorf("seed %d: the client raised its epoch %d times: %s", seed, o.stats.epochsRaised, o.fault)
 		}
 	}

@@ -30,7 +30,7 @@ func forgetful(p *plan) {
 // TestLostWritesOfOneNodeLoseNothing: whichever node returns first, the records that another one has stay.
 func TestLostWritesOfOneNodeLoseNothing(t *testing.T) {
 	all := runSeeds(t, *lostWritesSeeds, func(uint64) []func(*plan) { return []func(*plan){forgetful} })
-	if !testseed.Replaying() && (all.shortened == 0 || all.yielded == 0) {
+	if testseed.AreFixed() && (all.shortened == 0 || all.yielded == 0) {
 		t.Errorf("%d WALs lost their last writes, and %d elected replicas gave way", all.shortened, all.yielded)
 	}
 }
@@ -41,7 +41,7 @@ func trimmed(p *plan) { p.trimmed = true }
 // TestLostWritesOfOneNodeRestoreNothing: records stay deleted if another replica knows of the deletion.
 func TestLostWritesOfOneNodeRestoreNothing(t *testing.T) {
 	all := runSeeds(t, max(*lostWritesSeeds/2, 1), func(uint64) []func(*plan) { return []func(*plan){forgetful, trimmed} })
-	if !testseed.Replaying() && (all.shortened == 0 || all.deleted == 0) {
+	if testseed.AreFixed() && (all.shortened == 0 || all.deleted == 0) {
 		t.Errorf("%d WALs lost their last writes, after %d deletions", all.shortened, all.deleted)
 	}
 }

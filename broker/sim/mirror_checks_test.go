@@ -139,7 +139,7 @@ func (m *mirrorWorld) check() {
 	for _, c := range m.copies() {
 		name, hw := c.topic.Name, c.leader.HighWatermark()
 		if stable := c.leader.Log().LastStableOffset(hw); stable != hw {
-			m.w.fail("%s-%d: readers of committed records wait for ever at offset %d", name, c.from.index, stable)
+			m.w.stuck("%s-%d: readers of committed records wait for ever at offset %d", name, c.from.index, stable)
 		}
 		seen := map[int64]bool{}
 		for _, b := range c.batches {

@@ -85,8 +85,8 @@ func (m *mirrorWorld) run() {
 	m.heal()
 	m.afterSwitch()
 	m.resting = true
-	if !w.until(60*time.Second, m.settled) {
-		w.fail("the mirror does not come to rest: %s", w.describe())
+	if !w.recovers(60*time.Second, m.settled) {
+		w.stuck("the mirror does not come to rest: %s", w.describe())
 	}
 	m.check()
 }
@@ -130,8 +130,8 @@ func (m *mirrorWorld) begin() {
 	}
 	w.every(time.Second, m.checkHistories)
 	w.after(time.Second, m.operate)
-	if !w.until(2*time.Minute, m.groupIsCopied) {
-		w.fail("the mirror makes no progress at first: %s", w.describe())
+	if !w.recovers(2*time.Minute, m.groupIsCopied) {
+		w.stuck("the mirror makes no progress at first: %s", w.describe())
 	}
 	(&movedMember{m: m, requests: newRequests(w), committed: -1}).run()
 	w.after(w.between(5*time.Second, 60*time.Second), func() { s.group.occupied = false })
@@ -217,8 +217,8 @@ func (m *mirrorWorld) heal() {
 	if w.until(60*time.Second, m.switched) {
 		return
 	}
-	if m.forced = m.unclean; !w.until(30*time.Second, m.switched) {
-		w.fail("the switch does not finish: %v%s", m.refusal, w.describe())
+	if m.forced = m.unclean; !w.recovers(30*time.Second, m.switched) {
+		w.stuck("the switch does not finish: %v%s", m.refusal, w.describe())
 	}
 }
 
@@ -250,12 +250,12 @@ func (m *mirrorWorld) afterSwitch() {
 		})
 	}
 	began := w.now
-	if !w.until(30*time.Second, func() bool {
+	if !w.recovers(30*time.Second, func() bool {
 		return !slices.ContainsFunc(m.producers, func(pr *movedProducer) bool {
 			return pr != old && (len(pr.acks) == 0 || pr.acks[len(pr.acks)-1].at <= began)
 		})
 	}) {
-		w.fail("no progress of the producers after the switch: %s", w.describe())
+		w.stuck("no progress of the producers after the switch: %s", w.describe())
 	}
 	w.pass(2 * time.Second)
 }
@@ -283,7 +283,7 @@ func TestMirrors(t *testing.T) {
 	for seed := range testseed.Range(t, n) {
 		o, m := simulateMirror(seed, testseed.Replaying())
 		printIfReplaying(o)
-		if o.fault != "" {
+		if o.fails(seed, n) {
 			t.Fatal(o.fault)
 		}
 		if all.add(o.stats); m.forced {
@@ -295,7 +295,7 @@ func TestMirrors(t *testing.T) {
 	}
 	t.Logf("%d planned and %d forced switches, %d accepted losses, %d acknowledged batches, %d commits, %d kills, %d power cuts",
 		planned, forced, all.unclean, acked, all.commits, all.kills, all.powerCuts)
-	if n > 1 && !testseed.Replaying() && (planned == 0 || acked == 0 || all.commits == 0) {
+	if n > 1 && testseed.AreFixed() && (planned == 0 || acked == 0 || all.commits == 0) {
 		t.Error("no switch was planned, or no client has moved")
 	}
 }

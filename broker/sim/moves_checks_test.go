@@ -122,8 +122,8 @@ func (m *movesWorld) received(a *account, p *replica.Partition, node int32, from
 			a.due, a.needed = a.due-1, a.needed+bytes
 		}
 	}
-	if a.copied += max(p.Log().BytesFrom(from)-p.Log().BytesFrom(a.backlog[node]), 0); a.copied > 2*a.needed {
-		m.w.fail("moves have copied %d bytes of %s-%d, and %d were needed", a.copied, p.Topic, p.Index, a.needed)
+	if a.copied += max(p.Log().BytesFrom(from)-p.Log().BytesFrom(a.backlog[node]), 0); a.copied > 2*a.needed && m.w.missed == "" {
+		m.w.miss("moves have copied %d bytes of %s-%d, and %d were needed", a.copied, p.Topic, p.Index, a.needed)
 	}
 }
 

@@ -96,23 +96,23 @@ var episodes = map[string]episode{
 }
 
 // TestMovesEnd: once the faults end, every move ends, and each partition tolerates the loss of as many nodes and racks as before.
-// Moves copy at most twice the bytes needed.
+// With the fixed seeds, moves copy at most twice the bytes needed.
 func TestMovesEnd(t *testing.T) {
 	n := *moveSeeds
 	if testing.Short() {
 		n /= 6
 	}
 	var needed, copied int64
-	for seed := range testseed.Range(t, n) {
+	for seed := range testseed.Each(t, testseed.WithFixed(n)) {
 		o, m := simulateMoves(seed, testseed.Replaying(), anything)
-		if printIfReplaying(o); o.fault != "" {
+		if printIfReplaying(o); o.fails(seed, n) {
 			t.Fatal(o.fault)
 		}
 		for _, a := range m.accounts {
 			needed, copied = needed+a.needed, copied+a.copied
 		}
 	}
-	if t.Logf("%d bytes copied, %d needed", copied, needed); copied == 0 && n > 1 && !testseed.Replaying() {
+	if t.Logf("%d bytes copied, %d needed", copied, needed); copied == 0 && n > 1 && testseed.AreFixed() {
 		t.Error("nothing has moved")
 	}
 }

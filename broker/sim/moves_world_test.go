@@ -86,8 +86,8 @@ func (m *movesWorld) beginMirror() {
 	})
 	mirror := raft.Mirror{Name: mirrorName, SourceClusterID: sourceCluster, Bootstrap: []string{"source:0"}}
 	w.log.Commit(raft.PutMirror{Mirror: mirror, FirstProducerID: raft.MirrorProducerIDs})
-	if !w.until(time.Minute, func() bool { return w.log.Head().Topic(mirroredTopic) != nil }) {
-		w.fail("the mirror creates no topic: %s", w.describe())
+	if !w.recovers(time.Minute, func() bool { return w.log.Head().Topic(mirroredTopic) != nil }) {
+		w.stuck("the mirror creates no topic: %s", w.describe())
 	}
 }
 
@@ -98,8 +98,8 @@ func (m *movesWorld) finish() {
 	w.plan.rate = throttle
 	w.pass(max(m.busyUntil-w.now, 0) + 2*time.Second)
 	w.tracef("the faults have ended")
-	if !w.until(m.patience, func() bool { return m.unfinished() == "" }) {
-		w.fail("%s; obstacles: %v%s", m.unfinished(), m.last.Obstacles, w.describe())
+	if !w.recovers(m.patience, func() bool { return m.unfinished() == "" }) {
+		w.stuck("%s; obstacles: %v%s", m.unfinished(), m.last.Obstacles, w.describe())
 	}
 	for _, n := range w.nodes {
 		n.absent = false

@@ -57,7 +57,7 @@ var slowDays = map[string]func(d *slowDay){
 			for _, n := range d.nodes {
 				d.after(d.between(0, 200*ms), func() { n.stallDisk(stall) })
 			}
-			d.await("a flush that counts as hanging", func() bool { return d.leader.e.FlushAge() > 2200*ms })
+			d.reach("a flush that counts as hanging", func() bool { return d.leader.e.FlushAge() > 2200*ms })
 			d.pass(stall)
 		}
 	},
@@ -67,7 +67,7 @@ var slowDays = map[string]func(d *slowDay){
 			d.cut(n, d.nodes, true, true)
 		}
 		if d.pass(d.between(4*time.Second, 12*time.Second)); d.leader.leaseValid() {
-			d.fail("no progress: the leader still has its lease")
+			d.miss("no progress: the leader still has its lease")
 		}
 		d.net.mend()
 		d.cut(d.nodes[d.rng.IntN(3)], d.nodes, true, true) // this one reconnects last
@@ -123,7 +123,7 @@ func (d *slowDay) floodLinks(producers, window int) {
 		before := d.acknowledged()
 		d.pass(phase)
 		if got, carried := d.acknowledged()-before, (old.rate*backlog.Milliseconds()+rate*(phase-backlog).Milliseconds())/2000; got < carried*8/10 {
-			d.fail("goodput: %d bytes were acknowledged while the link could carry %d", got, carried)
+			d.miss("goodput: %d bytes were acknowledged while the link could carry %d", got, carried)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (d *slowDay) floodDisks(slow ...*node) {
 	d.flood(3, 128)
 	before := slow[0].device.busy
 	if d.pass(phase); slow[0].device.busy-before < phase*8/10 {
-		d.fail("goodput: the disk of node %d worked for %v of %v", slow[0].id, slow[0].device.busy-before, phase)
+		d.miss("goodput: the disk of node %d worked for %v of %v", slow[0].id, slow[0].device.busy-before, phase)
 	}
 }
 
@@ -153,22 +153,23 @@ func (d *slowDay) finish() {
 	})
 	d.stopProducers(true)
 	if !d.until(3*time.Second, d.quiet) {
-		d.fail("storm: the queues are not empty three seconds after the load: %s", d.describe())
+		d.miss("storm: the queues are not empty three seconds after the load: %s", d.describe())
 	}
 	d.checkCalm()
 	d.stopProducers(false)
 	if d.heal(); d.stats.weakLost > 0 {
-		d.fail("%d batches that were acknowledged with acks=1 are lost", d.stats.weakLost)
+		d.miss("%d batches that were acknowledged with acks=1 are lost", d.stats.weakLost)
 	}
 }
 
 func (d *slowDay) checkCalm() {
 	if now := d.ledger.image(d.p); now.PartitionEpoch != d.before.PartitionEpoch {
-		d.fail("useless move: the partition went from %+v to %+v", *d.before, *now)
+		d.miss("useless move: the partition went from %+v to %+v", *d.before, *now)
 	}
 	for _, s := range d.clients {
 		if len(s.errors) > 0 {
-			d.fail("storm: producer %d has sent %d batches again, the first after error %d", s.id, len(s.errors), s.errors[0])
+			s.p.doubles = true // it is not idempotent
+			d.miss("storm: producer %d has sent %d batches again, the first after error %d", s.id, len(s.errors), s.errors[0])
 		}
 	}
 }
@@ -203,11 +204,8 @@ func TestOverloadAndShortOutagesOnlyDelayRecords(t *testing.T) {
 		seeds = 1
 	}
 	for _, kind := range slices.Sorted(maps.Keys(slowDays)) {
-		for _, seed := range testseed.List(seeds) {
-			o := runCalmDay(seed, 30*time.Second, kind)
-			if printIfReplaying(o); o.fault != "" {
-				t.Errorf("%s: %s\n%s", kind, o.fault, testseed.Hint(t, seed))
-			}
+		for _, seed := range testseed.WithFixed(seeds) {
+			runCalmDay(seed, 30*time.Second, kind).judge(t, kind, seed, seeds)
 		}
 	}
 }
@@ -231,16 +229,14 @@ func TestPatienceDelaysNoFailover(t *testing.T) {
 		},
 	}
 	for _, fault := range slices.Sorted(maps.Keys(faults)) {
-		for _, seed := range testseed.List(*slowSeeds) {
+		for _, seed := range testseed.WithFixed(*slowSeeds) {
 			o := runSlowDay(seed, 30*time.Second, func(d *slowDay) {
 				faults[fault](d)
 				if !d.until(3*time.Second, func() bool { return d.ledger.image(d.p).Leader != d.leader.id }) {
-					d.fail("no progress: the leader has not been replaced: %s", d.describe())
+					d.miss("no progress: the leader has not been replaced: %s", d.describe())
 				}
 			})
-			if printIfReplaying(o); o.fault != "" {
-				t.Errorf("the leader %s: %s\n%s", fault, o.fault, testseed.Hint(t, seed))
-			}
+			o.judge(t, "the leader "+fault, seed, *slowSeeds)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestSimulationNoticesACopyThatIsGivenUpTooEarly(t *testing.T) {
 					if recopyOf(seed).path.name != path {
 						continue
 					}
-					if story, o, _ := tellRecopy(seed); strings.Contains(o.fault, c.fault) {
+					if story, o := tellRecopy(seed); strings.Contains(o.fault, c.fault) {
 						t.Logf("%s: %s", story, firstLine(o.fault))
 						return
 					}

@@ -56,7 +56,7 @@ var recopyPaths = []recopyPath{
 		n.start()
 		r.await("its start", func() bool { return n.serves })
 		_ = n.healer().Check(context.Background()) // as millrace cluster verify does
-		r.await("the rebuild", r.findCopier)       // a damaged leader is the subject of TestOnlyOtherCopyIsKeptWhileTheLeaderHasUnknownDamage
+		r.reach("the rebuild", r.findCopier)       // a damaged leader is the subject of TestOnlyOtherCopyIsKeptWhileTheLeaderHasUnknownDamage
 	}},
 	{name: "an empty disk", recordBytes: 3000, begin: func(r *recopy) { r.empty(r.followers()[0]); r.startAll() }},
 	{name: "an empty disk of a tiered topic", tiered: true, begin: func(r *recopy) { r.empty(r.followers()[0]); r.startAll() }},
@@ -227,9 +227,12 @@ func (r *recopy) finish() {
 	damaged := func(n *node) bool {
 		return n.rotten && (n.healer().Check(context.Background()) != nil || n.healer().Damaged.Load() > 0)
 	}
-	for end := r.now + time.Minute; !r.allLive() || !r.quiet() || slices.ContainsFunc(r.nodes, damaged); r.pass(time.Second) {
-		if r.now > end {
-			r.fail("no progress after the second failure: %s", r.describe())
+	for began := r.now; !r.allLive() || !r.quiet() || slices.ContainsFunc(r.nodes, damaged); r.pass(time.Second) {
+		switch waited := r.now - began; {
+		case waited > recoveryMax:
+			r.stuck("no progress after the second failure: %s", r.describe())
+		case waited > time.Minute && r.missed == "":
+			r.miss("no progress for a minute after the second failure: %s", r.describe())
 		}
 	}
 	r.checkShared()
@@ -255,24 +258,24 @@ func recopyOf(seed uint64) (s recopyStory) {
 	return s
 }
 
-// tellRecopy runs the story of a seed, and returns its name. missed means that the copy was over before the step, as it is if one run
-// carries all records. The second failure then follows the copy.
-func tellRecopy(seed uint64) (name string, o outcome, missed bool) {
+// tellRecopy runs the story of a seed, and returns its name. The copy is over before the step if one run carries all records. The second
+// failure then follows the copy.
+func tellRecopy(seed uint64) (name string, o outcome) {
 	s := recopyOf(seed)
 	r := newRecopy(seed, s.path, s.rf)
 	o = r.try(func() {
 		r.fill()
 		s.path.begin(r)
 		r.source = r.node(r.meta().Leader)
-		r.await("the step", func() bool {
-			missed = r.copier != nil && slices.Contains(r.meta().ISR, r.copier.id) && !s.step.reached(r)
-			return missed || s.step.reached(r)
-		})
+		r.reach("the step", func() bool { return s.step.reached(r) || r.copier != nil && slices.Contains(r.meta().ISR, r.copier.id) })
+		if !s.step.reached(r) {
+			r.miss("no progress in the story: the copy has not had its step")
+		}
 		s.failure.strike(r)
 		r.pass(7 * time.Second)
 		r.finish()
 	})
-	return fmt.Sprintf("%s, %d replicas: %s %s", s.path.name, s.rf, s.failure.name, s.step.name), o, missed
+	return fmt.Sprintf("%s, %d replicas: %s %s", s.path.name, s.rf, s.failure.name, s.step.name), o
 }
 
 func TestSecondFailureDuringANewCopyLosesNothing(t *testing.T) {
@@ -280,18 +283,9 @@ func TestSecondFailureDuringANewCopyLosesNothing(t *testing.T) {
 	if testing.Short() {
 		n /= 10
 	}
-	seeds, misses := testseed.List(n), 0
-	for _, seed := range seeds {
-		name, o, missed := tellRecopy(seed)
-		if printIfReplaying(o); o.fault != "" {
-			t.Errorf("%s: %s\n%s", name, o.fault, testseed.Hint(t, seed))
-		}
-		if missed {
-			misses++
-		}
-	}
-	if misses > 1+len(seeds)/100 {
-		t.Errorf("%d of %d stories have missed their step", misses, len(seeds))
+	for _, seed := range testseed.List(n) {
+		name, o := tellRecopy(seed)
+		o.judge(t, name, seed, n)
 	}
 }
 

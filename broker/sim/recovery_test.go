@@ -177,7 +177,7 @@ func TestFaultsAtTheStepsOfARecovery(t *testing.T) {
 			}
 		}}
 	})
-	if !testseed.Replaying() && all.ambushes == 0 {
+	if testseed.AreFixed() && all.ambushes == 0 {
 		t.Error("no fault has met a recovery")
 	}
 }

@@ -25,7 +25,7 @@ func TestNodesWithFullDisksRetreat(t *testing.T) {
 			}
 		}}
 	})
-	if !testseed.Replaying() && (all.handedOver == 0 || all.leftISRs == 0) {
+	if testseed.AreFixed() && (all.handedOver == 0 || all.leftISRs == 0) {
 		t.Errorf("nodes with a full disk have handed over %d leaderships, and left %d ISRs", all.handedOver, all.leftISRs)
 	}
 }

@@ -40,7 +40,7 @@ func TestThreeDisksANode(t *testing.T) {
 			return []func(*plan){crowded(seed), withDrives}
 		}
 	})
-	if !testseed.Replaying() && !testing.Short() && (all.failedDrives == 0 || all.hangs == 0 || all.unmounts == 0 || all.givenUp == 0 || all.moved == 0) {
+	if testseed.AreFixed() && !testing.Short() && (all.failedDrives == 0 || all.hangs == 0 || all.unmounts == 0 || all.givenUp == 0 || all.moved == 0) {
 		t.Error("some trouble of disks never happened")
 	}
 }
@@ -83,8 +83,8 @@ func tellWith(seed uint64, topic topicPlan, plot func(story)) string {
 }
 
 func (s story) await(what string, ok func() bool) {
-	if !s.until(15*time.Second, ok) {
-		s.fail("%s: not in time: %s", what, s.describe())
+	if !s.recovers(15*time.Second, ok) {
+		s.stuck("%s: not in time: %s", what, s.describe())
 	}
 }
 

@@ -138,8 +138,8 @@ func (s *shareGroup) finish() {
 	for _, p := range s.w.producers {
 		p.stopped = true
 	}
-	if !s.w.until(120*time.Second, func() bool { return s.left() == "" }) {
-		s.w.fail("group %s does not finish: %s %s", s.id, s.left(), s.describe())
+	if !s.w.recovers(120*time.Second, func() bool { return s.left() == "" }) {
+		s.w.stuck("group %s does not finish: %s %s", s.id, s.left(), s.describe())
 	}
 	for _, m := range s.members {
 		m.stopped = true

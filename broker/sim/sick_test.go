@@ -63,7 +63,7 @@ var sicknesses = map[string]func(w *world, n *node){
 	"flaps": func(w *world, n *node) {
 		for drop := 1; drop <= 5; drop++ {
 			if drop > 3 && slices.ContainsFunc(w.ledger.order, func(p *partLedger) bool { return w.ledger.image(p).Leader == n.id }) {
-				w.fail("no progress: node %d leads again before its drop %d", n.id, drop)
+				w.miss("no progress: node %d leads again before its drop %d", n.id, drop)
 			}
 			w.cut(n, w.nodes, true, true)
 			w.expectProgress(4*time.Second, fencedPause)
@@ -94,12 +94,13 @@ func (w *world) leadElsewhere(n *node) {
 	}
 }
 
-// expectProgress lets time pass, and fails if a client pauses for longer than limit.
+// expectProgress lets time pass, and expects that no client pauses for longer than limit.
 func (w *world) expectProgress(during, limit time.Duration) {
 	for end := w.now + during; w.now < end; w.pass(100 * ms) {
 		for _, s := range w.sticky {
 			if w.now-s.last > limit {
-				w.fail("no progress of %s for %v: %s", s.name, limit, w.describe())
+				w.miss("no progress of %s for %v: %s", s.name, limit, w.describe())
+				w.await(s.name, func() bool { return w.now-s.last <= limit })
 			}
 		}
 	}
@@ -120,9 +121,10 @@ func runSick(seed uint64, sickness string) outcome {
 				slices.ContainsFunc(w.ledger.order, func(p *partLedger) bool { return !slices.Contains(w.ledger.image(p).ISR, n.id) })
 		})
 		if len(victims) == 0 {
-			w.fail("no node leads one partition and follows the other: %s", w.describe())
+			w.miss("no node leads one partition and follows the other: %s", w.describe())
+		} else {
+			sicknesses[sickness](w, victims[w.rng.IntN(len(victims))])
 		}
-		sicknesses[sickness](w, victims[w.rng.IntN(len(victims))])
 		w.heal()
 	})
 }
@@ -135,15 +137,13 @@ func TestClientsGoOnBesideASickNode(t *testing.T) {
 	}
 	var all stats
 	for _, sickness := range slices.Sorted(maps.Keys(sicknesses)) {
-		for _, seed := range testseed.List(seeds) {
+		for _, seed := range testseed.WithFixed(seeds) {
 			o := runSick(seed, sickness)
 			all.add(o.stats)
-			if printIfReplaying(o); o.fault != "" {
-				t.Errorf("%s: %s\n%s", sickness, o.fault, testseed.Hint(t, seed))
-			}
+			o.judge(t, sickness, seed, seeds)
 		}
 	}
-	if all.referred == 0 || all.steppedDown == 0 {
+	if !testseed.Replaying() && (all.referred == 0 || all.steppedDown == 0) {
 		t.Errorf("%d clients were referred, and %d brokers stepped down", all.referred, all.steppedDown)
 	}
 }

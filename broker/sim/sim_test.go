@@ -27,7 +27,10 @@ func init() {
 
 // outcome is what came of one seed.
 type outcome struct {
-	fault  string
+	// fault is the verdict that has failed. If onlyMissed is set, it is the first missed expectation instead.
+	fault      string
+	onlyMissed bool
+
 	effect uint64
 	events int
 	stats  stats
@@ -49,10 +52,11 @@ func (w *world) try(run func()) (o outcome) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
+			o.fault, o.onlyMissed = w.missed, w.missed != ""
 		case failure:
 			o.fault = string(r)
 		default:
-			o.fault = fmt.Sprintf("at %v: panic: %v", w.now, r)
+			o.fault = fmt.Sprintf("safety fails at %v: panic: %v", w.now, r)
 			if w.verbose {
 				o.fault += "\n" + stack()
 			}
@@ -126,7 +130,7 @@ func TestTransactions(t *testing.T) {
 		shape := []func(*plan){hasty, transactional, belated, hasty, transactional, lingering}[seed%6]
 		return []func(*plan){shape, func(p *plan) { p.topics[0].caching = seed%5 == 1 }}
 	})
-	if !testseed.Replaying() && (all.transactions == 0 || all.outputs == 0) {
+	if testseed.AreFixed() && (all.transactions == 0 || all.outputs == 0) {
 		t.Error("no transaction was committed, or none with an input")
 	}
 }
@@ -159,7 +163,7 @@ func TestGroups(t *testing.T) {
 		}
 		return []func(*plan){grouped}
 	})
-	if !testseed.Replaying() && (all.grants == 0 || all.commits == 0 || all.accepted == 0) {
+	if testseed.AreFixed() && (all.grants == 0 || all.commits == 0 || all.accepted == 0) {
 		t.Error("groups did nothing")
 	}
 }
@@ -184,7 +188,7 @@ func runSeeds(t *testing.T, n int, shape func(seed uint64) []func(*plan)) (all s
 				events, simulated = events+o.events, simulated+o.now
 				mu.Unlock()
 				printIfReplaying(o)
-				if o.fault != "" {
+				if o.fails(seed, n) {
 					report(t, seed, o.fault, shape(seed))
 				}
 			}

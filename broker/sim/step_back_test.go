@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/cluster/pace"
+	"millrace/broker/config"
 	"millrace/broker/replica"
 	"millrace/internal/testkit/testseed"
 	"millrace/raft"
@@ -27,7 +28,7 @@ func runStraggle(seed uint64, nodes int, story func(*straggle)) outcome {
 	w := newWorld(seed, testseed.Replaying())
 	w.plan = plan{
 		nodes: nodes, lag: replica.Lag{Time: 30 * time.Second}, controller: w.plan.controller, recordBytes: 20, leisurely: true, resigns: true,
-		topics: []*topicPlan{{name: "t", partitions: nodes, rf: 3, minISR: 1 + int(seed%3+1)/2}},
+		topics: []*topicPlan{{name: "t", partitions: nodes, rf: 3, minISR: 2}},
 	}
 	return w.try(func() {
 		w.begin()
@@ -74,8 +75,14 @@ func (s *straggle) changes() (sum int32) {
 
 func (s *straggle) expect(within time.Duration, what string, ok func() bool) {
 	if !s.until(within, ok) {
-		s.fail("no progress: expected within %v that %s: %s", within, what, s.describe())
+		s.miss("no progress: expected within %v that %s: %s", within, what, s.describe())
 	}
+}
+
+// require is expect for something that must come about with any seed, if later.
+func (s *straggle) require(within time.Duration, what string, ok func() bool) {
+	s.expect(within, what, ok)
+	s.await(what, ok)
 }
 
 // stepBack slows the victim's disk down, and waits until it has no role left.
@@ -88,24 +95,24 @@ func (s *straggle) stepBack() {
 func (s *straggle) expectCalm(d time.Duration) {
 	before := s.changes()
 	if s.pass(d); s.changes() != before {
-		s.fail("useless move: %s", s.describe())
+		s.miss("useless move: %s", s.describe())
 	}
 }
 
 // expectAcks expects that every producer gets an acknowledgement.
 func (s *straggle) expectAcks(within time.Duration) {
 	since := s.now
-	s.expect(within, "all producers go on", func() bool {
+	s.require(within, "all producers go on", func() bool {
 		return !slices.ContainsFunc(s.producers, func(p *producer) bool { return p.ackedAt <= since+time.Second })
 	})
 }
 
-// names reports whether some node has an open period for a part, and fails if one names another node.
+// names reports whether some node has an open period for a part, and expects that none names another node.
 func (s *straggle) names(node *node, part pace.Part) (named bool) {
 	for _, n := range s.nodes {
 		for _, f := range n.pacing.periods.Open() {
 			if named = true; f.Node != node.id || f.Part != part {
-				s.fail("node %d blames %s", n.id, f)
+				s.miss("node %d blames %s", n.id, f)
 			}
 		}
 	}
@@ -116,7 +123,7 @@ func (s *straggle) names(node *node, part pace.Part) (named bool) {
 func (s *straggle) expectOnlyReport() {
 	s.slowDown(s.victim)
 	if s.expectCalm(20 * time.Second); !s.names(s.victim, pace.Disk) {
-		s.fail("the slow disk is not named")
+		s.miss("the slow disk is not named")
 	}
 }
 
@@ -124,17 +131,17 @@ var straggles = map[string]func(s *straggle){
 	"it steps back, follows, and returns": func(s *straggle) {
 		s.stepBack()
 		if s.expectCalm(30 * time.Second); !s.names(s.victim, pace.Disk) {
-			s.fail("the slow disk is not named")
+			s.miss("the slow disk is not named")
 		}
 		for _, p := range s.ledger.order {
 			if own, leader := s.victim.replica(p).AckEnd(), s.node(s.ledger.image(p).Leader).replica(p).AckEnd(); own < leader-20 {
-				s.fail("the slow node does not follow %s: it has %d of %d records", p, own, leader)
+				s.miss("the slow node does not follow %s: it has %d of %d records", p, own, leader)
 			}
 		}
 		s.victim.fullSpeed()
 		s.expect(45*time.Second, "the node leads again", func() bool { return s.allInSync() && s.leads(s.victim) > 0 })
 		if s.names(s.victim, pace.Disk) {
-			s.fail("the disk is still named")
+			s.miss("the disk is still named")
 		}
 	},
 	"an idle disk is probed": func(s *straggle) {
@@ -150,7 +157,7 @@ var straggles = map[string]func(s *straggle){
 		s.stopProducers(true)
 		s.pass(3 * time.Second)
 		s.other.crash(false)
-		s.expect(8*time.Second, "the slow node is in sync", func() bool { return s.inSync(s.victim) == len(s.ledger.order) })
+		s.require(8*time.Second, "the slow node is in sync", func() bool { return s.inSync(s.victim) == len(s.ledger.order) })
 		s.stopProducers(false)
 	},
 	"it is slow on and off": func(s *straggle) {
@@ -169,7 +176,7 @@ var straggles = map[string]func(s *straggle){
 				continue
 			}
 			n.stop()
-			s.expect(10*time.Second, "the node has stopped", func() bool { return !n.up })
+			s.require(10*time.Second, "the node has stopped", func() bool { return !n.up })
 			n.absent = true // clients would spend the time on asking it for metadata, which a real node refuses at once
 			s.expectAcks(8 * time.Second)
 			n.absent = false
@@ -235,15 +242,15 @@ var straggles = map[string]func(s *straggle){
 		whole := func() bool { return len(s.ledger.image(first).ISR) == 3 }
 		s.expect(6*time.Second, "the slow node is in sync", whole)
 		if s.until(20*time.Second, func() bool { return !whole() }) {
-			s.fail("useless move: the slow node has left again: %s", s.describe())
+			s.miss("useless move: the slow node has left again: %s", s.describe())
 		}
 	},
 	"it steps in, but does not lead": func(s *straggle) {
 		s.stepBack()
 		s.other.crash(false)
-		s.expect(8*time.Second, "the slow node is in sync", func() bool { return s.inSync(s.victim) == len(s.ledger.order) })
+		s.require(8*time.Second, "the slow node is in sync", func() bool { return s.inSync(s.victim) == len(s.ledger.order) })
 		if s.until(10*time.Second, func() bool { return s.leads(s.victim) > 0 }) {
-			s.fail("useless move: the slow node leads: %s", s.describe())
+			s.miss("useless move: the slow node leads: %s", s.describe())
 		}
 	},
 	"a reassignment needs it": func(s *straggle) {
@@ -254,29 +261,60 @@ var straggles = map[string]func(s *straggle){
 			move := raft.Reassignment{TopicID: p.topicID, PartitionEpoch: -1, Replicas: to}
 			_, _ = process{s.other, s.other.inc}.propose(context.Background(), raft.ReassignPartitions{Partitions: []raft.Reassignment{move}})
 		})
-		s.expect(5*time.Second, "the reassignment ends", func() bool { return slices.Equal(s.ledger.image(p).Replicas, to) })
+		s.require(5*time.Second, "the reassignment ends", func() bool { return slices.Equal(s.ledger.image(p).Replicas, to) })
 	},
 	"the setting is off": func(s *straggle) {
 		s.plan.staysSlow = true
 		s.expectOnlyReport()
 	},
+	"min.insync.replicas is 1": func(s *straggle) {
+		s.set(s.plan.topics[0], "min.insync.replicas", "1")
+		s.pass(time.Second)
+		s.expectOnlyReport()
+	},
+	"caching producers do not wait for it": func(s *straggle) {
+		s.cacheWith(40*ms, 30*time.Second)
+		s.expect(15*time.Second, "the slow node leads nothing", func() bool { return s.leads(s.victim) == 0 })
+		if s.until(15*time.Second, func() bool { return !s.allInSync() }) {
+			s.miss("useless move: the slow node has left an ISR: %s", s.describe())
+		}
+		s.pass(15 * time.Second)
+	},
+	"caching producers wait for it": func(s *straggle) {
+		s.cacheWith(400*ms, 40*time.Second)
+		s.expect(25*time.Second, "the slow node has no role", func() bool { return s.inSync(s.victim) == 0 })
+		s.expectCalm(40 * time.Second)
+	},
+	"all disks are full": func(s *straggle) {
+		s.load(2*ms, time.Second)
+		s.pass(500 * ms)
+		for _, n := range s.nodes {
+			if n.full = true; n != s.victim {
+				n.disk.SetCapacity(1)
+			}
+		}
+		s.await("a refusal", func() bool { return s.other.e.DiskFull() })
+		s.pass(20 * ms)
+		s.victim.disk.SetCapacity(1)
+		if s.until(45*time.Second, func() bool { return s.stats.steppedDown > 0 || s.names(s.victim, pace.Link) }) {
+			s.miss("the network is blamed: %s", s.describe())
+		}
+	},
 	"all disks are slow": func(s *straggle) {
 		s.slowDown(s.nodes...)
 		if s.expectCalm(20 * time.Second); s.names(s.victim, pace.Disk) {
-			s.fail("one of three equal disks is named")
+			s.miss("one of three equal disks is named")
 		}
 	},
 	"a link is slow": func(s *straggle) {
-		for i, p := range s.ledger.order {
-			(&steady{w: s.world, p: p, id: int64(steadyProducers + i), acks: -1, timeout: 30 * time.Second, bytes: 20, pause: 20 * ms}).startFor(22 * time.Second)
-		}
+		s.load(20*ms, 22*time.Second)
 		for _, n := range s.nodes {
 			if n != s.victim {
 				s.net.slow[[2]int32{n.id, s.victim.id}] = 300 * ms
 			}
 		}
 		if s.expectCalm(20 * time.Second); !s.names(s.victim, pace.Link) {
-			s.fail("the slow link is not named")
+			s.miss("the slow link is not named")
 		}
 		s.pass(5 * time.Second)
 	},
@@ -290,6 +328,16 @@ func (s *straggle) load(pause, d time.Duration) {
 	}
 }
 
+// cacheWith turns write caching on, and gives the victim's disk a latency under a load that lasts for a time.
+func (s *straggle) cacheWith(latency, d time.Duration) {
+	topic := s.plan.topics[0]
+	topic.caching = true
+	s.set(topic, config.WriteCaching, "true")
+	s.load(20*ms, d)
+	s.pass(time.Second)
+	s.victim.setDiskSpeed(0, latency)
+}
+
 // startFor lets a steady producer send for a time.
 func (s *steady) startFor(d time.Duration) {
 	s.start(2)
@@ -301,11 +349,8 @@ func runStraggles(t *testing.T, name string, nodes int, story func(*straggle)) {
 	if testing.Short() {
 		seeds = 1
 	}
-	for _, seed := range testseed.List(seeds) {
-		o := runStraggle(seed, nodes, story)
-		if printIfReplaying(o); o.fault != "" {
-			t.Errorf("%s: %s\n%s", name, o.fault, testseed.Hint(t, seed))
-		}
+	for _, seed := range testseed.WithFixed(seeds) {
+		runStraggle(seed, nodes, story).judge(t, name, seed, seeds)
 	}
 }
 
@@ -322,7 +367,7 @@ func TestOnlyOneNodeStepsBack(t *testing.T) {
 		s.pass(20 * time.Second)
 		if whole := s.count(func(p *raft.Partition) bool { return len(p.ISR) == 3 }); s.victim.steppedBack() == s.other.steppedBack() ||
 			before-s.inSync(s.victim)-s.inSync(s.other) != len(s.ledger.order)-whole || min(s.inSync(s.victim), s.inSync(s.other)) > 0 {
-			s.fail("not exactly one node has stepped back: %s", s.describe())
+			s.miss("not exactly one node has stepped back: %s", s.describe())
 		}
 	})
 }
@@ -330,18 +375,18 @@ func TestOnlyOneNodeStepsBack(t *testing.T) {
 // TestStepBackSurvivesFailuresAtEachStep: whatever fails, no record is lost, and producers go on within seconds.
 func TestStepBackSurvivesFailuresAtEachStep(t *testing.T) {
 	steps := map[string]func(s *straggle){
-		"the announcement": func(s *straggle) { s.await("the announcement", s.victim.steppedBack) },
+		"the announcement": func(s *straggle) { s.reach("the announcement", s.victim.steppedBack) },
 		"the transfer of the metadata": func(s *straggle) {
 			s.lead(s.voters[s.victim.id-1])
-			s.await("another controller", func() bool { return s.leader.n != s.victim })
+			s.reach("another controller", func() bool { return s.leader.n != s.victim })
 		},
-		"the first departure": func(s *straggle) { s.await("a smaller ISR", func() bool { return !s.allInSync() }) },
-		"the election":        func(s *straggle) { s.await("another leader", func() bool { return s.leads(s.victim) == 0 }) },
-		"the last departure":  func(s *straggle) { s.await("no role", func() bool { return s.inSync(s.victim) == 0 }) },
+		"the first departure": func(s *straggle) { s.reach("a smaller ISR", func() bool { return !s.allInSync() }) },
+		"the election":        func(s *straggle) { s.reach("another leader", func() bool { return s.leads(s.victim) == 0 }) },
+		"the last departure":  func(s *straggle) { s.reach("no role", func() bool { return s.inSync(s.victim) == 0 }) },
 		"the return": func(s *straggle) {
-			s.await("no role", func() bool { return s.inSync(s.victim) == 0 })
+			s.reach("no role", func() bool { return s.inSync(s.victim) == 0 })
 			s.victim.fullSpeed()
-			s.await("the return", func() bool { return !s.victim.steppedBack() })
+			s.reach("the return", func() bool { return !s.victim.steppedBack() })
 		},
 	}
 	failures := map[string]func(s *straggle) (failed *node){

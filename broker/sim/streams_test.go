@@ -115,7 +115,7 @@ func (st *streams) applied(*raft.Image) { st.node.ImageChanged() }
 func (st *streams) pump() {
 	for rounds := 0; st.dirty && st.n.up && st.n.streams == st && !st.n.powerIsOut(); rounds++ {
 		if rounds > 10_000 {
-			st.n.w.fail("node %d: its streams never come to rest", st.n.id)
+			st.n.w.stuck("node %d: its streams never come to rest", st.n.id)
 		}
 		st.dirty = false
 		for _, o := range slices.Clone(st.out) {

@@ -261,9 +261,12 @@ func (t *tierWorld) finish() {
 		}
 		return t.garbage()
 	}
-	for range 60 {
+	for began := w.now; w.now-began < recoveryMax; {
 		if w.pass(time.Second); unfinished() == "" {
 			break
+		}
+		if w.now-began == time.Minute {
+			w.miss("tiered storage is not in order after healing, for a minute: %s", unfinished())
 		}
 	}
 	if why := unfinished(); why != "" {
@@ -271,7 +274,7 @@ func (t *tierWorld) finish() {
 		for _, n := range w.nodes {
 			health = append(health, n.tier.Health().Stopped+n.tier.Health().LastError)
 		}
-		w.fail("tiered storage is not in order after healing: %s; %q %s", why, health, w.describe())
+		w.stuck("tiered storage is not in order after healing: %s; %q %s", why, health, w.describe())
 	}
 	for _, p := range w.ledger.order {
 		if p.t.tiered() {

@@ -269,8 +269,8 @@ func (t *txnWorld) finish() {
 	progress := func(c *txnClient) bool {
 		return slices.ContainsFunc(t.all[healed:], func(x *transaction) bool { return x.client == c && x.told == toldCommitted })
 	}
-	if !w.until(60*time.Second, func() bool { return progress(t.clients[0]) && progress(t.clients[1]) }) {
-		w.fail("transactions make no progress after healing: %+v %+v %s", *t.clients[0], *t.clients[1], w.describe())
+	if !w.recovers(60*time.Second, func() bool { return progress(t.clients[0]) && progress(t.clients[1]) }) {
+		w.stuck("transactions make no progress after healing: %+v %+v %s", *t.clients[0], *t.clients[1], w.describe())
 	}
 	for _, c := range t.clients {
 		if c.stopped = true; c.x != nil && !slices.ContainsFunc(c.x.batches, func(b *txnBatch) bool { return b.acked }) {
@@ -285,8 +285,8 @@ func (t *txnWorld) finish() {
 	}
 	// The logs do not show a transaction that has yet to write its first batch, and time passes while check reads them.
 	for _, c := range t.clients {
-		if !w.until(60*time.Second, func() bool { return c.rests }) {
-			w.fail("a transaction hangs: its client does not finish: %+v %s", *c, w.describe())
+		if !w.recovers(60*time.Second, func() bool { return c.rests }) {
+			w.stuck("a transaction hangs: its client does not finish: %+v %s", *c, w.describe())
 		}
 	}
 	stuck := func() *partLedger {
@@ -298,10 +298,10 @@ func (t *txnWorld) finish() {
 		}
 		return nil
 	}
-	if !w.until(60*time.Second, func() bool { return stuck() == nil }) {
+	if !w.recovers(60*time.Second, func() bool { return stuck() == nil }) {
 		p := stuck()
 		log := w.node(w.ledger.image(p).Leader).replica(p).Log()
-		w.fail("%s: a transaction hangs: the last stable offset stays at %d of %d; producers %+v", p, log.LastStableOffset(log.AppendedEnd()), log.AppendedEnd(), log.Producers())
+		w.stuck("%s: a transaction hangs: the last stable offset stays at %d of %d; producers %+v", p, log.LastStableOffset(log.AppendedEnd()), log.AppendedEnd(), log.Producers())
 	}
 	t.check()
 }
@@ -318,12 +318,12 @@ func (t *txnWorld) check() {
 		// Readers that change their node with each request leave chunks in the small caches of the store, which frees them only after seconds.
 		for atEnd := false; !atEnd; {
 			before := r.position
-			if !w.until(30*time.Second, func() bool {
+			if !w.recovers(30*time.Second, func() bool {
 				leader = w.node(w.ledger.image(r.p).Leader)
 				atEnd = r.readFrom(leader)
 				return atEnd || r.position > before
 			}) {
-				w.fail("%s: a reader of committed records stays at offset %d: %s", r.p, r.position, w.describe())
+				w.stuck("%s: a reader of committed records stays at offset %d: %s", r.p, r.position, w.describe())
 			}
 		}
 		here := fatesIn(w.ledger.bytes(leader.replica(r.p).Log(), leader.replica(r.p).Log().LogStartOffset(), leader.replica(r.p).Log().AppendedEnd()))
@@ -370,7 +370,7 @@ func (t *txnWorld) check() {
 func (t *txnWorld) checkOutputs(outputs map[string]map[int64]int) {
 	w := t.w
 	offsets := map[string]int64{}
-	if !w.until(10*time.Second, func() bool {
+	if !w.recovers(10*time.Second, func() bool {
 		n, loaded := w.node(w.ledger.image(t.offsets).Leader), false
 		if n.groups != nil {
 			n.groups.View(func(s *group.Machine) {
@@ -380,7 +380,7 @@ func (t *txnWorld) checkOutputs(outputs map[string]map[int64]int) {
 		}
 		return loaded
 	}) {
-		w.fail("the coordinator of groups is not loaded: %s", w.describe())
+		w.stuck("the coordinator of groups is not loaded: %s", w.describe())
 	}
 	for _, c := range t.clients {
 		of, end := outputs[c.group()], offsets[c.group()]

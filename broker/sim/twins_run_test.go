@@ -26,9 +26,6 @@ type trial struct {
 
 	struck           time.Duration            // the time of the event
 	outside          bool                     // the slow node had left an ISR by then
-	backlog          loss                     // the batches of acks=1 that it had not stored then
-	epochs           map[*partLedger]int32    // the leader epochs then
-	succeeds         bool                     // the slow node has been elected since
 	took             map[string]time.Duration // by the operations that have ended
 	lostAll, lostOne loss                     // of acks=all and of acks=1
 }
@@ -137,7 +134,7 @@ func (t *trial) slowDown() {
 		t.load[0].padding = bulkPadding
 	}
 	if !w.plan.staysSlow {
-		w.await("the step back", t.slow.steppedBack)
+		w.reach("the step back", t.slow.steppedBack)
 		t.struck = w.now + s.delay + s.event.lead
 	}
 	if w.pass(t.struck - s.event.lead - w.now); s.event.prepare != nil {
@@ -150,15 +147,6 @@ func (t *trial) slowDown() {
 	t.outside = !t.everywhere(func(p *raft.Partition) bool {
 		return !slices.Contains(p.Replicas, s.slow) || slices.Contains(p.ISR, s.slow)
 	})
-	t.epochs = map[*partLedger]int32{}
-	for _, p := range w.ledger.order {
-		t.epochs[p] = w.ledger.image(p).LeaderEpoch
-		for i, a := range p.weak {
-			if own := t.slow.replica(p); own != nil && a.base >= own.Log().DurableEnd() {
-				t.lose(&t.backlog, func(m ackMark) bool { return m.p == p && m.weak > i })
-			}
-		}
-	}
 }
 
 // strike lets the event happen, and waits for its operations and for acks=all.
@@ -200,10 +188,6 @@ func (t *trial) expectAcks(how string) {
 func (t *trial) watch() {
 	for waits := true; waits; t.w.pass(50 * ms) {
 		waits = false
-		for p, epoch := range t.epochs {
-			rp := t.w.ledger.image(p)
-			t.succeeds = t.succeeds || rp.Leader == t.slow.id && rp.LeaderEpoch > epoch
-		}
 		for _, o := range t.operations {
 			switch _, ended := t.took[o.what]; {
 			case ended || t.w.now-o.since > t.s.patience():

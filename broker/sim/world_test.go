@@ -53,6 +53,7 @@ type world struct {
 	mirror *mirrorWorld // nil: there is no mirror
 	moves  *movesWorld  // nil: nodes report no sizes, and moves have no limit
 
+	missed  string // the first expectation that the run has missed
 	verbose bool
 	trace   []string
 	stats   stats
@@ -349,8 +350,8 @@ func (w *world) begin() {
 	w.every(100*ms, w.elect)
 	w.every(20*ms, func() { w.log.Pass(w.now) })
 	w.every(200*ms, func() { w.net.look(200 * ms) })
-	if !w.until(20*time.Second, func() bool { return w.allLive() }) {
-		w.fail("the brokers do not come up: %s", w.describe())
+	if !w.recovers(20*time.Second, func() bool { return w.allLive() }) {
+		w.stuck("the brokers do not come up: %s", w.describe())
 	}
 	for _, t := range w.plan.topics {
 		w.create(t)
@@ -525,20 +526,20 @@ func (w *world) heal() {
 	w.calm()
 	w.awaitReturns()
 	began := w.now
-	if !w.until(60*time.Second, func() bool {
+	if !w.recovers(60*time.Second, func() bool {
 		w.rescue(w.now - began)
 		return w.allLive() && w.allInSync() && !w.rotten() && w.settled()
 	}) {
-		w.fail("the cluster does not recover: %s", w.describe())
+		w.stuck("the cluster does not recover: %s", w.describe())
 	}
 	healed := w.now
 	for _, p := range w.producers {
 		p.ackedAt = 0
 	}
-	if !w.until(20*time.Second, func() bool {
+	if !w.recovers(20*time.Second, func() bool {
 		return !slices.ContainsFunc(w.producers, func(p *producer) bool { return p.ackedAt <= healed })
 	}) {
-		w.fail("no progress after healing: %s", w.describe())
+		w.stuck("no progress after healing: %s", w.describe())
 	}
 	if w.txns != nil {
 		w.txns.finish()
@@ -548,8 +549,8 @@ func (w *world) heal() {
 	}
 	w.stopProducers(true)
 	w.awaitReturns() // a pace describes the last seconds, so a node may have stepped back just after the healing
-	if !w.until(20*time.Second, w.quiet) {
-		w.fail("the cluster does not come to rest: %s", w.describe())
+	if !w.recovers(20*time.Second, w.quiet) {
+		w.stuck("the cluster does not come to rest: %s", w.describe())
 	}
 	if w.tiers != nil {
 		w.tiers.finish()
@@ -623,7 +624,7 @@ func (w *world) rescue(after time.Duration) {
 			continue
 		}
 		if !p.mayStrand && !p.t.unclean {
-			w.fail("%s has nobody who may lead it: %s", p, w.describe())
+			w.stuck("%s has nobody who may lead it: %s", p, w.describe())
 		}
 		if !p.strands {
 			p.strands = true

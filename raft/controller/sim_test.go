@@ -28,6 +28,7 @@ type sim struct {
 	incar   int
 	acked   map[string]int // of each partition
 	fault   string         // first broken rule
+	late    string         // what had not recovered in the expected time
 	lies    bool
 	stats   struct{ acked, unclean, fences, refusedOld int }
 }
@@ -91,7 +92,7 @@ func (s *sim) head() *raft.Image { return s.log.Head() }
 
 func (s *sim) broken(format string, args ...any) {
 	if s.fault == "" {
-		s.fault = fmt.Sprintf("at %v: ", s.now) + fmt.Sprintf(format, args...)
+		s.fault = fmt.Sprintf("safety fails at %v: ", s.now) + fmt.Sprintf(format, args...)
 	}
 }
 
@@ -344,7 +345,6 @@ func (s *sim) heal() {
 		}
 		s.commit(raft.DrainBroker{ID: id})
 	}
-	s.pass(40 * time.Second)
 }
 
 func runSim(seed uint64, lies bool) *sim {
@@ -357,26 +357,38 @@ func runSim(seed uint64, lies bool) *sim {
 		}
 	}
 	s.heal()
+	s.pass(40 * time.Second)
+	if s.late = s.unwell(); s.late != "" {
+		s.pass(10 * time.Minute) // longer than any delay of a return
+		if why := s.unwell(); why != "" && s.fault == "" {
+			s.fault = "recovery fails: " + why
+		}
+	}
+	return s
+}
+
+// unwell says what has not recovered, or returns "".
+func (s *sim) unwell() string {
 	m := s.head()
 	for _, b := range m.Brokers {
 		if b.Fenced || b.ShuttingDown {
-			s.broken("broker %d is not back: %+v", b.ID, b)
+			return fmt.Sprintf("broker %d is not back: %+v", b.ID, b)
 		}
 		if !s.brokers[b.ID].lease.Valid(s.now) {
-			s.broken("broker %d has no lease", b.ID)
+			return fmt.Sprintf("broker %d has no lease", b.ID)
 		}
 	}
 	for _, t := range m.SortedTopics() {
 		for i, p := range t.Partitions.All() {
 			if p.Leader == raft.NoLeader && len(p.ISR)+len(p.ELR) > 0 {
-				s.broken("%s-%d has nobody to lead it though %v and %v may: %+v", t.Name, i, p.ISR, p.ELR, p)
+				return fmt.Sprintf("%s-%d has nobody to lead it though %v and %v may: %+v", t.Name, i, p.ISR, p.ELR, p)
 			}
 			if p.Leader != raft.NoLeader && p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) {
-				s.broken("%s-%d: the preferred leader is not back: %+v", t.Name, i, p)
+				return fmt.Sprintf("%s-%d: the preferred leader is not back: %+v", t.Name, i, p)
 			}
 		}
 	}
-	return s
+	return ""
 }
 
 // cluster.md, Proof: a seeded model of Propose with committed-but-timed-out, dropped and late proposals, would-be
@@ -388,15 +400,18 @@ func TestNoElectionLosesAcknowledgedRecords(t *testing.T) {
 		seeds /= 5
 	}
 	acked, fences, old := 0, 0, 0
-	for seed := range testseed.Range(t, seeds) {
+	for seed := range testseed.Each(t, testseed.WithFixed(seeds)) {
 		s := runSim(seed, false)
 		if s.fault != "" {
 			t.Fatalf("seed %d: %s", seed, s.fault)
 		}
+		if s.late != "" && testseed.IsFixed(seed, seeds) {
+			t.Fatalf("seed %d: the recovery is late: %s", seed, s.late)
+		}
 		acked, fences, old = acked+s.stats.acked, fences+s.stats.fences, old+s.stats.refusedOld
 	}
 	t.Logf("%d seeds: %d records acknowledged, %d brokers fenced, %d commands of deposed controllers refused", seeds, acked, fences, old)
-	if !testseed.Replaying() && (fences == 0 || old == 0) {
+	if testseed.AreFixed() && (fences == 0 || old == 0) {
 		t.Error("the simulation simulates nothing")
 	}
 }

@@ -225,7 +225,7 @@ func TestPowerCutsLoseNothingAcknowledged(t *testing.T) {
 	}
 	t.Logf("cuts by operation: %v", windows)
 	for _, kind := range []string{"write", "fsync", "rename", "syncdir", "create", "fallocate"} {
-		if !testseed.Replaying() && windows[kind] < seeds/30 {
+		if testseed.AreFixed() && windows[kind] < seeds/30 {
 			t.Errorf("the power was cut in only %d operations %q of %v", windows[kind], kind, windows)
 		}
 	}

@@ -61,7 +61,7 @@ model: ## Explore the large instances of the model of a partition's recovery.
 MANY_SEEDS := ^(TestClusters|TestCrashesLoseNothingAcknowledged)$$
 
 # These packages have tests that run a range of seeds. The one of raft/logdb takes its number from a variable.
-SEEDED = $(filter-out ./raft/logdb,$(sort $(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' 'testseed\.(Range|List|AfterShort)' ./broker ./engine ./netpoll ./raft)))))
+SEEDED = $(filter-out ./raft/logdb,$(sort $(patsubst %/,%,$(dir $(shell grep -rlE --include='*_test.go' 'testseed\.(Range|List|AfterShort|WithFixed)' ./broker ./engine ./netpoll ./raft)))))
 
 sim: export TEST_SEED ?= $(strip $(shell od -An -N4 -tu4 /dev/urandom))+
 sim: ## Run new seeds of every simulation: SEEDS of the cluster and the disks, and TIMES as many as CI runs of each other scenario.

@@ -300,7 +300,7 @@ func (s *sim) run() error {
 func (s *sim) judge() error {
 	for _, p := range s.parts {
 		for id, t := range p.open {
-			return fmt.Errorf("partition %d: transaction %+v of producer %d stays open", p.index, t.Transaction, id)
+			return fmt.Errorf("recovery fails in partition %d: transaction %+v of producer %d stays open", p.index, t.Transaction, id)
 		}
 	}
 	for _, c := range s.clients {
@@ -333,7 +333,7 @@ func TestTransactionsAreWholeOrAbsent(t *testing.T) {
 		}
 		told += len(s.told)
 	}
-	if !testseed.Replaying() && told < 1500 {
+	if testseed.AreFixed() && told < 1500 {
 		t.Errorf("clients ended %d transactions: this tests little", told)
 	}
 }

@@ -192,7 +192,7 @@ func (s *sim) settle() {
 			for _, l := range s.links {
 				s.t.Logf("%d -> %d: %+v\n%s", l.from.id, l.to.id, l.s.stats(), describe(l))
 			}
-			s.fatal("does not settle: %s", why)
+			s.fatal("recovery fails, the replicas do not settle: %s", why)
 		}
 	}
 	for k, id := range s.leader {
@@ -206,7 +206,7 @@ func (s *sim) settle() {
 				s.fatal("read: %v", err)
 			}
 			if !bytes.Equal(got, want) {
-				s.fatal("%s: node %d has %d bytes that are not the %d of its leader %d", k, n.id, len(got), len(want), id)
+				s.fatal("safety fails, %s: node %d has %d bytes that are not the %d of its leader %d", k, n.id, len(got), len(want), id)
 			}
 		}
 	}
@@ -273,7 +273,7 @@ func TestFollowersBecomeTheirLeaders(t *testing.T) {
 		})
 	}
 	t.Cleanup(func() {
-		if !t.Failed() && !testseed.Replaying() && (flips == 0 || breaks == 0 || moves == 0) {
+		if !t.Failed() && testseed.AreFixed() && (flips == 0 || breaks == 0 || moves == 0) {
 			t.Errorf("nothing was tested: %d flipped bits, %d broken connections, %d catch-up connections", flips, breaks, moves)
 		}
 	})

@@ -9,4 +9,7 @@
 //
 // The variable TEST_SEED takes the same values. It serves commands that test several packages, since a package without
 // seeds rejects the flag. TEST_SEED_TIMES=5 gives each test that has a range of seeds five times as many.
+//
+// Safety and eventual recovery must hold with any seed. Timing, balance and what the seeds cover are judged only with the fixed seeds;
+// see IsFixed, WithFixed and AreFixed.
 package testseed

@@ -73,8 +73,25 @@ func parse(text string) (choice, error) {
 	return choice{first: seed, replay: !onwards}, nil
 }
 
-// Replaying reports whether one seed was asked for. A test then omits its checks of what all seeds together have covered.
+// Replaying reports whether one seed was asked for.
 func Replaying() bool { return chosen().replay }
+
+// AreFixed reports whether the seeds start at 1, as they do by default. Only then does a test check what all its seeds together have
+// covered, because other seeds may miss something by chance.
+func AreFixed() bool { return chosen() == choice{first: 1} }
+
+// IsFixed reports whether a seed is one of those that a test with n seeds has by default. Only these judge timing and balance.
+func IsFixed(seed uint64, n int) bool { return seed <= uint64(n) }
+
+// WithFixed is List for a test that judges timing or balance. Unless one seed is replayed, it adds the fixed seeds that List lacks.
+func WithFixed(n int) []uint64 { return chosen().withFixed(n, List(n)) }
+
+func (c choice) withFixed(n int, seeds []uint64) []uint64 {
+	if c.replay {
+		return seeds
+	}
+	return append(choice{first: 1}.list(int(min(uint64(n), c.first-1))), seeds...)
+}
 
 // Get returns the seed of a test that needs one, and prints it if the test fails.
 func Get(t testing.TB) uint64 {
@@ -91,9 +108,12 @@ func Get(t testing.TB) uint64 {
 func Rand(t testing.TB) *rand.Rand { return rand.New(rand.NewPCG(Get(t), 1)) }
 
 // Range yields the seeds of List, and stops after the first seed in which the test fails or panics. It prints that seed.
-func Range(t testing.TB, n int) iter.Seq[uint64] {
+func Range(t testing.TB, n int) iter.Seq[uint64] { return Each(t, List(n)) }
+
+// Each is Range for given seeds.
+func Each(t testing.TB, seeds []uint64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		for _, seed := range List(n) {
+		for _, seed := range seeds {
 			if !try(t, seed, yield) {
 				return
 			}

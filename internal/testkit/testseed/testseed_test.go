@@ -66,3 +66,16 @@ func TestRapidDrawsTheSameValuesEachTime(t *testing.T) {
 		t.Errorf("two checks drew %v and %v", drawn[0], drawn[1])
 	}
 }
+
+func TestTheFixedSeedsRunBesideNewOnes(t *testing.T) {
+	for c, want := range map[choice][]uint64{
+		{first: 1}:                {1, 2},
+		{first: 2}:                {1, 2, 3},
+		{first: 70}:               {1, 2, 70, 71},
+		{first: 70, replay: true}: {70},
+	} {
+		if got := c.withFixed(2, c.list(2)); !slices.Equal(got, want) {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}

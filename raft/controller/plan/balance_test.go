@@ -26,25 +26,27 @@ func (w *world) skewed(rng *rand.Rand, nodes, factor int) {
 }
 
 func TestFourthNodeGetsItsShareAndThenNothingMoves(t *testing.T) {
-	for seed := range testseed.Range(t, 4) {
-		addFourthNode(t, seed)
+	const fixed = 4
+	for seed := range testseed.Each(t, testseed.WithFixed(fixed)) {
+		addFourthNode(t, seed, !testseed.IsFixed(seed, fixed))
 	}
 }
 
 // TestNodeWithManyQuietLeadersExchangesSome has layouts in which single moves leave the new node's outgoing rate 12 and 37 % too low.
 func TestNodeWithManyQuietLeadersExchangesSome(t *testing.T) {
-	addFourthNode(t, 11514469748277)
-	addFourthNode(t, 28356674642777)
+	addFourthNode(t, 11514469748277, false)
+	addFourthNode(t, 28356674642777, false)
 }
 
 // TestBalanceFinishesWhenPartitionsHaveRested has layouts in which the first pass leaves the number of leaders over 10 % off.
 func TestBalanceFinishesWhenPartitionsHaveRested(t *testing.T) {
-	addFourthNode(t, 28927123388748)
-	addFourthNode(t, 129000325723090)
+	addFourthNode(t, 28927123388748, false)
+	addFourthNode(t, 129000325723090, false)
 }
 
-func addFourthNode(t *testing.T, seed uint64) {
+func addFourthNode(t *testing.T, seed uint64, isNew bool) {
 	mustPlay(t, func(w *world) {
+		w.newSeed = isNew
 		w.cluster(3)
 		w.skewed(rand.New(rand.NewPCG(seed, 1)), 3, 3)
 		w.pass(time.Hour)
@@ -285,7 +287,7 @@ func randomDays(seed uint64, days int) func(*world) {
 		w.pass(6 * time.Hour)
 		w.policy.Mode = Repair
 		w.pass(time.Hour)
-		w.expect(w.whole(), "the cluster does not come to rest: %v, %v", w.last.Running, w.last.Obstacles)
+		w.recovered(w.whole(), "the cluster does not come to rest: %v, %v", w.last.Running, w.last.Obstacles)
 	}
 }
 

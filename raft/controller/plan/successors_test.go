@@ -67,8 +67,10 @@ func TestFailedNodeLeavesItsPartitionsToAllOthersAfterABalance(t *testing.T) {
 
 // The world checks that no move reduces racks, and that a change of the successor changes nothing else.
 func TestBalanceSpreadsSuccessorsAndASecondOnePlansNothing(t *testing.T) {
-	for seed := range testseed.Range(t, 20) {
+	const fixed = 20
+	for seed := range testseed.Each(t, testseed.WithFixed(fixed)) {
 		mustPlay(t, func(w *world) {
+			w.newSeed = !testseed.IsFixed(seed, fixed)
 			rng := rand.New(rand.NewPCG(seed, 4))
 			nodes, racks := 3+rng.IntN(5), 1+rng.IntN(4)
 			for i := range nodes {

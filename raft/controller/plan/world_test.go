@@ -18,6 +18,8 @@ const (
 
 // world is a model of a cluster under load. It drives Plan with the real Image.Apply, and checks the rules after every round.
 type world struct {
+	newSeed bool // see expect
+
 	img    *raft.Image
 	now    time.Duration
 	policy Policy
@@ -74,10 +76,23 @@ type copyOf struct {
 // violation is the panic by which the model reports a broken rule.
 type violation string
 
-func (w *world) expect(ok bool, format string, args ...any) {
+func (w *world) judge(ok bool, verdict, format string, args []any) {
 	if !ok {
-		panic(violation(fmt.Sprintf("at %v: ", w.now) + fmt.Sprintf(format, args...)))
+		panic(violation(fmt.Sprintf("%s at %v: ", verdict, w.now) + fmt.Sprintf(format, args...)))
 	}
+}
+
+// safe checks a rule that every move must keep, with any seed.
+func (w *world) safe(ok bool, format string, args ...any) { w.judge(ok, "safety fails", format, args) }
+
+// recovered checks that the moves have ended, with any seed.
+func (w *world) recovered(ok bool, format string, args ...any) {
+	w.judge(ok, "recovery fails", format, args)
+}
+
+// expect checks the outcome of a scenario, such as its balance, unless its seed is a new one.
+func (w *world) expect(ok bool, format string, args ...any) {
+	w.judge(ok || w.newSeed, "an expectation is missed", format, args)
 }
 
 // play runs a scenario in a new world, and returns the rule that it has seen broken.
@@ -114,9 +129,9 @@ func newWorld(level uint16) *world {
 
 func (w *world) do(c raft.Command) {
 	img, r, err := w.img.Apply(w.img.Index+1, c)
-	w.expect(err == nil && r.Err() == nil, "%T: %v, %v", c, err, r.Err())
+	w.safe(err == nil && r.Err() == nil, "%T: %v, %v", c, err, r.Err())
 	for _, item := range r.Items {
-		w.expect(item.Err() == nil, "%T: %v", c, item.Err())
+		w.safe(item.Err() == nil, "%T: %v", c, item.Err())
 	}
 	w.img = img
 }
@@ -287,7 +302,7 @@ func (w *world) command() Forecast {
 	f := Predict(w.input(), w.nodes[w.boss].mem, true)
 	w.nodes[w.boss].mem.Ask(w.now)
 	for began := w.now; w.now == began || w.last.Balancing; w.advance(10 * time.Second) {
-		w.expect(w.now-began < 24*time.Hour, "the command does not end")
+		w.recovered(w.now-began < 24*time.Hour, "the command does not end")
 		w.round()
 	}
 	return f
@@ -404,42 +419,42 @@ func (w *world) racks(replicas []int32) int {
 func (w *world) checkMove(in *Input, v Move, asked bool) {
 	k := Key{v.TopicID, v.Partition}
 	p := w.partition(k)
-	w.expect(p.Leader != raft.NoLeader, "a partition without a leader is touched: %+v", v)
-	w.expect(v.PartitionEpoch == p.PartitionEpoch, "a move is no compare-and-set: %+v", v)
+	w.safe(p.Leader != raft.NoLeader, "a partition without a leader is touched: %+v", v)
+	w.safe(v.PartitionEpoch == p.PartitionEpoch, "a move is no compare-and-set: %+v", v)
 	if v.Cancels() {
 		for _, id := range p.Adding {
-			w.expect(slices.Contains(v.Replicas, id) || !slices.Contains(p.ISR, id) && !slices.Contains(p.ELR, id), "a new replica with the records is given up: %+v", v)
+			w.safe(slices.Contains(v.Replicas, id) || !slices.Contains(p.ISR, id) && !slices.Contains(p.ELR, id), "a new replica with the records is given up: %+v", v)
 		}
-		w.expect(v.Reason != raft.MoveByOperator, "an operator's move is cancelled: %+v", v)
+		w.safe(v.Reason != raft.MoveByOperator, "an operator's move is cancelled: %+v", v)
 		return
 	}
-	w.expect(!w.policy.Paused, "a move during a pause: %+v", v)
+	w.safe(!w.policy.Paused, "a move during a pause: %+v", v)
 	w.widest[k] = max(w.widest[k], w.racks(original(p)))
 	repairs := v.Reason <= raft.MoveRelief || v.Reason == raft.MoveRacks && w.racks(p.Replicas) < w.widest[k]
-	w.expect(asked || v.Reason == raft.MoveDrain || w.policy.Mode == Full || w.policy.Mode == Repair && repairs, "mode %s: %+v", w.policy.Mode, v)
+	w.safe(asked || v.Reason == raft.MoveDrain || w.policy.Mode == Full || w.policy.Mode == Repair && repairs, "mode %s: %+v", w.policy.Mode, v)
 	for _, to := range v.To {
-		w.expect(in.Reports[to.Node] != nil && !w.img.InMaintenance(to.Node) && !w.img.Broker(to.Node).Draining, "the target must not get replicas: %+v", v)
+		w.safe(in.Reports[to.Node] != nil && !w.img.InMaintenance(to.Node) && !w.img.Broker(to.Node).Draining, "the target must not get replicas: %+v", v)
 	}
 	if v.Action != ChangeDisk {
-		w.expect(len(v.Replicas) == len(p.Target()), "the number of replicas changes: %+v", v)
-		w.expect(v.Reason < raft.MoveRelief || w.racks(v.Replicas) >= w.racks(p.Replicas), "racks are reduced: %+v", v)
+		w.safe(len(v.Replicas) == len(p.Target()), "the number of replicas changes: %+v", v)
+		w.safe(v.Reason < raft.MoveRelief || w.racks(v.Replicas) >= w.racks(p.Replicas), "racks are reduced: %+v", v)
 	}
 	for i, id := range v.Replicas {
 		old := slices.Index(p.Target(), id)
-		w.expect(v.Action != Reassign || old < 0 || old == i, "a replica that stays changes its place in %v: %+v", p.Target(), v)
-		w.expect(v.Action != Succeed || old >= 0 && (old == 0) == (i == 0), "more than the order of the followers changes in %v: %+v", p.Target(), v)
+		w.safe(v.Action != Reassign || old < 0 || old == i, "a replica that stays changes its place in %v: %+v", p.Target(), v)
+		w.safe(v.Action != Succeed || old >= 0 && (old == 0) == (i == 0), "more than the order of the followers changes in %v: %+v", p.Target(), v)
 	}
 	for _, from := range v.From {
 		dead := w.nodes[from.Node].down >= w.policy.RepairAfter && !w.img.Live(from.Node) || w.nodes[from.Node].stalled && lags(p, from.Node)
-		w.expect(v.Reason != raft.MoveRepair || dead || slices.Contains(p.Offline, from.Node), "repaired too early: %+v", v)
+		w.safe(v.Reason != raft.MoveRepair || dead || slices.Contains(p.Offline, from.Node), "repaired too early: %+v", v)
 	}
 	if repairs || asked {
 		return
 	}
 	at, moved := w.movedAt[k]
-	w.expect(!moved || w.now-at >= time.Hour, "moved again after %v: %+v", w.now-at, v)
+	w.safe(!moved || w.now-at >= time.Hour, "moved again after %v: %+v", w.now-at, v)
 	for _, n := range w.nodes {
-		w.expect(len(n.copies) == 0 || !w.img.Live(n.id) && w.holdsNothing(n.id) || w.img.Live(n.id) && w.now-n.upSince >= 10*time.Minute, "balance while node %d is not settled", n.id)
+		w.safe(len(n.copies) == 0 || !w.img.Live(n.id) && w.holdsNothing(n.id) || w.img.Live(n.id) && w.now-n.upSince >= 10*time.Minute, "balance while node %d is not settled", n.id)
 	}
 }
 
@@ -485,8 +500,8 @@ func (w *world) checkTargets(asked bool) {
 			}
 			flights, flying = flights+1, flying+l.size
 		})
-		w.expect(float64(end) <= limit*float64(n.disks[disk].total), "%v will have %d of %d GiB", to, end/gib, n.disks[disk].total/gib)
-		w.expect(flights <= 2 || flying <= gib, "%v receives %d replicas with %d MiB at once", to, flights, flying/mib)
+		w.safe(float64(end) <= limit*float64(n.disks[disk].total), "%v will have %d of %d GiB", to, end/gib, n.disks[disk].total/gib)
+		w.safe(flights <= 2 || flying <= gib, "%v receives %d replicas with %d MiB at once", to, flights, flying/mib)
 	}
 }
 
