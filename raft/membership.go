@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -20,6 +21,8 @@ var (
 	ErrNotCaughtUp   = errors.New("raft: the replica is too far behind to vote")
 	ErrQuorumAtRisk  = errors.New("raft: too few of the remaining voters can be reached")
 	ErrNoReplica     = errors.New("raft: no such replica in the raft group")
+	// ErrNotAdmitted: the cluster refuses a new node for a reason other than its data directory.
+	ErrNotAdmitted = errors.New("raft: the cluster does not admit this node")
 )
 
 // catchUpEntries is the largest number of log entries that a replica may lack when it becomes a voter.
@@ -161,9 +164,8 @@ func (k *clusterNode) join(peers []Peer) error {
 		if last = err; transport.WrongRelease(err) {
 			return err
 		}
-		var said *transport.CallError
-		if errors.As(err, &said) && !isPassing(said.Text) {
-			return fmt.Errorf("%w: --join: %w", ErrReplaced, err)
+		if final := finalRefusal(err); final != nil {
+			return final
 		}
 		if i/len(peers)%100 == 0 { // in the first round, then every ten seconds or less often
 			n.o.Logger.Warn("member does not admit this node yet", "member", p.Addr, "err", err)
@@ -176,15 +178,19 @@ func (k *clusterNode) join(peers []Peer) error {
 	return fmt.Errorf("%w: no member let this node join within %v: %w", ErrNotReady, n.o.ReadyTimeout, last)
 }
 
-// isPassing reports whether a refusal may end by itself, so that the joining node asks again. Other refusals need an
-// operator. UnsupportedLevel passes: the first leader of a directory that ran standalone raises the level by itself.
-func isPassing(text string) bool {
-	for _, c := range []error{DirectoryMismatch, LimitExceeded, InvalidCommand} {
-		if len(text) >= len(c.Error()) && text[:len(c.Error())] == c.Error() {
-			return false
-		}
+// finalRefusal returns the error for a refusal to join that needs an operator, or nil if the joining node should ask again.
+// UnsupportedLevel passes: the first leader of a directory that ran standalone raises the level by itself.
+func finalRefusal(err error) error {
+	switch said, ok := errors.AsType[*transport.CallError](err); {
+	case !ok:
+	case strings.HasPrefix(said.Text, DirectoryMismatch.Error()):
+		return fmt.Errorf("%w: --join: %w", ErrReplaced, err)
+	case strings.HasPrefix(said.Text, LimitExceeded.Error()):
+		return fmt.Errorf("%w: %w; remove another node first (millrace cluster remove)", ErrNotAdmitted, err)
+	case strings.HasPrefix(said.Text, InvalidCommand.Error()):
+		return fmt.Errorf("%w: %w; check its node id and its cluster address", ErrNotAdmitted, err)
 	}
-	return true
+	return nil
 }
 
 func (k *clusterNode) joined(b []byte) error {

@@ -71,7 +71,7 @@ func exitCode(err error) int {
 	if cannot := new(datadir.CannotRun); errors.As(err, &cannot) || errors.Is(err, raft.ErrCopyAdvertisesOriginal) {
 		return exitUsage
 	}
-	if errors.Is(err, raft.ErrRemoved) || errors.Is(err, raft.ErrReplaced) || errors.Is(err, raft.ErrTooOld) || errors.Is(err, raft.ErrStandaloneDirectory) {
+	if errors.Is(err, raft.ErrRemoved) || errors.Is(err, raft.ErrReplaced) || errors.Is(err, raft.ErrNotAdmitted) || errors.Is(err, raft.ErrTooOld) || errors.Is(err, raft.ErrStandaloneDirectory) {
 		return exitRefused
 	}
 	return exitError
