@@ -10,7 +10,7 @@ import (
 
 // consumerSettingsOf returns the settings of a group of KIP-848.
 func consumerSettingsOf(conf *config.Broker, img *raft.Image, id string, newMemberID func() string) *consumer.Settings {
-	own := conf.ConsumerGroup(img.Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: id}))
+	own := conf.ConsumerGroup(img.GroupConfig(id))
 	upgrade, downgrade := conf.ConsumerGroupMigration()
 	return &consumer.Settings{
 		SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval, AssignmentInterval: own.AssignmentInterval,
@@ -34,7 +34,7 @@ func groupConfigOf(conf *config.Broker) group.Config {
 
 // streamsSettingsOf returns the settings of a streams group.
 func streamsSettingsOf(conf *config.Broker, img *raft.Image, id string) *groupstreams.Settings {
-	own := conf.StreamsGroup(img.Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: id}))
+	own := conf.StreamsGroup(img.GroupConfig(id))
 	return &groupstreams.Settings{
 		SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval, AssignmentInterval: own.AssignmentInterval, InitialDelay: own.InitialDelay,
 		TaskOffsetInterval: own.TaskOffsetInterval, RecoveryLag: own.RecoveryLag, Standbys: own.Standbys, MaxSize: own.MaxSize, InlineWork: groupstreams.InlineWork,

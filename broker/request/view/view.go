@@ -98,7 +98,7 @@ func (v *View) TransactionsOn() bool { return v.meta.Image().Level >= raft.Trans
 
 // ShareSettings returns the settings of a share group.
 func (v *View) ShareSettings(group string) config.ShareGroup {
-	return v.conf.ShareGroup(v.meta.Image().Config(raft.ConfigResource{Type: raft.ConfigGroup, Name: group}))
+	return v.conf.ShareGroup(v.meta.Image().GroupConfig(group))
 }
 
 // Absent returns the error code for a partition that this broker has no replica of: the partition does not exist, other

@@ -9,5 +9,7 @@
 //     includes no other operation.
 //   - Without an ALLOW the client has no right, unless Options.AllowIfNone is set and the resource has no ACLs at all.
 //
+// Names are compared as tools list them, with U+FFFD for each byte that is not UTF-8. That holds for the names in ACLs too.
+//
 // There is one difference to Kafka: addresses are compared as addresses, not as text, so that an ACL for ::1 works.
 package acl

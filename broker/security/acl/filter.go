@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"millrace/internal/printable"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -51,13 +52,13 @@ func (f *Filter) Matches(a *raft.ACL) bool {
 func (f *Filter) matchesName(a *raft.ACL) bool {
 	switch {
 	case f.Pattern != kmsg.ACLResourcePatternTypeMatch:
-		return (f.Pattern == kmsg.ACLResourcePatternTypeAny || int8(f.Pattern) == a.Pattern) && (f.Name == nil || *f.Name == a.Name)
+		return (f.Pattern == kmsg.ACLResourcePatternTypeAny || int8(f.Pattern) == a.Pattern) && (f.Name == nil || printable.Valid(*f.Name) == printable.Valid(a.Name))
 	case f.Name == nil:
 		return true
 	case a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed):
-		return strings.HasPrefix(*f.Name, a.Name)
+		return strings.HasPrefix(printable.Valid(*f.Name), printable.Valid(a.Name))
 	default:
-		return *f.Name == a.Name || a.Name == wildcard
+		return printable.Valid(*f.Name) == printable.Valid(a.Name) || a.Name == wildcard
 	}
 }
 

@@ -2,23 +2,33 @@ package acl
 
 import (
 	"hash/maphash"
-	"maps"
 	"slices"
-
-	"millrace/raft"
 )
 
-// indexParts is the number of maps in an index. A change copies one of them: about 100 entries with the most ACLs that a
-// cluster may have.
-const indexParts = 1024
+// A key's hash selects a slot in each of three levels. That makes 32,768 buckets: three keys in each with the most ACLs that a
+// cluster may have. So a change copies the same few nodes whatever the number of ACLs.
+const (
+	levelBits  = 5
+	levelSlots = 1 << levelBits
+)
 
 // indexSeed is read-only after init.
 var indexSeed = maphash.MakeSeed()
 
-// index has the rules for each key, sorted by raft.CompareACLs. Its maps and slices are immutable, so that a copy shares
-// all that it does not change.
+// index has the rules for each key. Its nodes are immutable once their change has ended, so that a copy shares all that it does not change.
 type index[K key] struct {
-	parts [indexParts]map[K][]*rule
+	root    *level[*level[*level[[]entry[K]]]]
+	changes uint64 // number of calls of change that have led to this index
+}
+
+type level[T any] struct {
+	change uint64 // the change that made this node, and may write to it
+	slots  [levelSlots]T
+}
+
+type entry[K key] struct {
+	key   K
+	rules ruleList
 }
 
 // key is the key of an index.
@@ -27,14 +37,58 @@ type key interface {
 	text() string // the part that is hashed
 }
 
-func partOf[K key](k K) uint64 { return maphash.String(indexSeed, k.text()) % indexParts }
+func slotsOf[K key](k K) (first, second, third uint64) {
+	h := maphash.String(indexSeed, k.text())
+	return h % levelSlots, h >> levelBits % levelSlots, h >> (2 * levelBits) % levelSlots
+}
 
-func (x *index[K]) get(k K) []*rule { return x.parts[partOf(k)][k] }
+// at returns a slot. A nil level has empty ones.
+func (l *level[T]) at(i uint64) (slot T) {
+	if l != nil {
+		slot = l.slots[i]
+	}
+	return slot
+}
+
+// writable returns a slot that a change may write to. It first replaces a node that other indexes may share by a copy.
+func writable[T any](l **level[T], i, change uint64) *T {
+	if old := *l; old == nil {
+		*l = &level[T]{change: change}
+	} else if old.change != change {
+		*l = &level[T]{change, old.slots}
+	}
+	return &(*l).slots[i]
+}
+
+func (x *index[K]) get(k K) ruleList {
+	first, second, third := slotsOf(k)
+	bucket := x.root.at(first).at(second).at(third)
+	for i := range bucket {
+		if bucket[i].key == k {
+			return bucket[i].rules
+		}
+	}
+	return nil
+}
+
+// all yields the rules of each key.
+func (x *index[K]) all(yield func(ruleList) bool) {
+	for i := range uint64(levelSlots * levelSlots) {
+		last := x.root.at(i / levelSlots).at(i % levelSlots)
+		for j := 0; last != nil && j < levelSlots; j++ {
+			for _, e := range last.slots[j] {
+				if !yield(e.rules) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // change removes and adds rules. Both lists must be sorted.
 func (x *index[K]) change(add, remove []*rule, keyOf func(*rule) K) {
 	type edit struct{ add, remove []*rule }
-	edits := map[K]edit{}
+	edits := make(map[K]edit, len(add)+len(remove))
 	for _, r := range add {
 		e := edits[keyOf(r)]
 		edits[keyOf(r)] = edit{append(e.add, r), e.remove}
@@ -43,47 +97,19 @@ func (x *index[K]) change(add, remove []*rule, keyOf func(*rule) K) {
 		e := edits[keyOf(r)]
 		edits[keyOf(r)] = edit{e.add, append(e.remove, r)}
 	}
-	var copied [indexParts]bool
+	x.changes++
 	for k, e := range edits {
-		i := partOf(k)
-		if !copied[i] {
-			part := make(map[K][]*rule, len(x.parts[i])+1)
-			maps.Copy(part, x.parts[i])
-			x.parts[i], copied[i] = part, true
-		}
-		if rules := inserted(removed(x.parts[i][k], e.remove), e.add); len(rules) > 0 {
-			x.parts[i][k] = rules
-		} else {
-			delete(x.parts[i], k)
-		}
+		x.put(k, x.get(k).with(e.add, e.remove))
 	}
 }
 
-func compareRules(a, b *rule) int { return raft.CompareACLs(&a.ACL, &b.ACL) }
-
-// removed returns a sorted list without the rules of another.
-func removed(rules, remove []*rule) []*rule {
-	if len(remove) == 0 {
-		return rules
+// put replaces the rules of a key during a change.
+func (x *index[K]) put(k K, rules ruleList) {
+	first, second, third := slotsOf(k)
+	bucket := writable(writable(writable(&x.root, first, x.changes), second, x.changes), third, x.changes)
+	next := slices.DeleteFunc(append(make([]entry[K], 0, len(*bucket)+1), *bucket...), func(e entry[K]) bool { return e.key == k })
+	if len(rules) > 0 {
+		next = append(next, entry[K]{k, rules})
 	}
-	out := make([]*rule, 0, len(rules))
-	for _, r := range remove {
-		if i, found := slices.BinarySearchFunc(rules, r, compareRules); found {
-			out, rules = append(out, rules[:i]...), rules[i+1:]
-		}
-	}
-	return append(out, rules...)
-}
-
-// inserted returns a sorted list with the rules of another.
-func inserted(rules, add []*rule) []*rule {
-	if len(add) == 0 {
-		return rules
-	}
-	out := make([]*rule, 0, len(rules)+len(add))
-	for _, r := range add {
-		i, _ := slices.BinarySearchFunc(rules, r, compareRules)
-		out, rules = append(append(out, rules[:i]...), r), rules[i:]
-	}
-	return append(out, rules...)
+	*bucket = next
 }

@@ -85,3 +85,70 @@ func TestOneACLCostsLittleAmongMany(t *testing.T) {
 		t.Errorf("a change allocates %d bytes among 10,000 ACLs and %d among 1,000; two filters read %d ACLs", many, few, candidates)
 	}
 }
+
+func TestCreatingACLsCostsTheSameForEachOfThem(t *testing.T) {
+	for _, form := range []string{"allow User:u%[1]d READ TOPIC t%[1]d", "allow User:u READ TOPIC t%d", "allow User:u%d READ TOPIC t"} {
+		list := make([]raft.ACL, 30_200)
+		for i := range list {
+			list[i] = parse(t, fmt.Sprintf(form, i*7919%len(list)))
+		}
+		cost := func(among int) uint64 {
+			rules := Compile(list[:among], Options{})
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			for part := range slices.Chunk(list[among:among+200], 2) {
+				rules = rules.With(part, nil)
+			}
+			runtime.ReadMemStats(&after)
+			return after.TotalAlloc - before.TotalAlloc
+		}
+		if few, many := cost(3000), cost(30_000); many > 2*few {
+			t.Errorf("%s: 200 ACLs allocate %d bytes among 3,000 and %d among 30,000", form, few, many)
+		}
+	}
+}
+
+func TestLongListsAgreeWithAPlainOne(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	var list ruleList
+	var plain []*rule
+	for round := range 60 {
+		var add, remove []raft.ACL
+		for i := range r.IntN(3 * chunkRules / (1 + round%7*100)) {
+			add = append(add, parse(t, fmt.Sprintf("allow User:u%d READ TOPIC t%d-%d", r.IntN(20), round, i)))
+		}
+		before, had := list, slices.Clone(plain)
+		gone := fmt.Sprint("User:u", r.IntN(40))
+		plain = slices.DeleteFunc(plain, func(x *rule) bool {
+			removes := x.Principal == gone || r.IntN(500) == 0
+			if removes {
+				remove = append(remove, x.ACL)
+			}
+			return removes
+		})
+		added := sortedRules(add)
+		plain = slices.SortedFunc(slices.Values(append(plain, added...)), compareRules)
+		if list = list.with(added, sortedRules(remove)); !slices.Equal(slices.Concat(list...), plain) || !slices.Equal(slices.Concat(before...), had) {
+			t.Fatalf("round %d: the lists differ", round)
+		}
+		if who := "User:u7"; !slices.Equal(ofPrincipal(slices.Concat(list.around(who)...), who), ofPrincipal(plain, who)) {
+			t.Fatalf("round %d: rules of %s are missed", round, who)
+		}
+	}
+	if len(list) < 4 {
+		t.Errorf("the list has only %d chunks", len(list))
+	}
+}
+
+func TestBothFormsOfAnIDThatIsNotUTF8HaveTheSameACLs(t *testing.T) {
+	forms := []string{"geb\xfchren", "geb\uFFFDhren"}
+	for _, written := range append([]string{"geb\xfc...", "geb\uFFFD..."}, forms...) {
+		rules := compile(t, Options{}, "allow User:a READ GROUP *", "deny User:a READ GROUP "+written, "allow User:b READ GROUP "+written, "allow User:0 READ GROUP "+forms[0])
+		for _, sent := range forms {
+			f := Filter{Kind: group, Name: &sent, Pattern: kmsg.ACLResourcePatternTypeMatch, Operation: read, Permission: kmsg.ACLPermissionTypeDeny}
+			if rules.Allows(client("a", localIP), read, group, sent) || !rules.Allows(client("b", localIP), read, group, sent) || len(rules.Select(&f)) != 1 {
+				t.Errorf("ACLs for %q miss %q", written, sent)
+			}
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"millrace/internal/printable"
 	"millrace/raft"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,13 +36,13 @@ type Rules struct {
 	super   map[string]struct{}
 	count   int
 
-	byPlace     index[place] // the rules of a place are sorted by principal
+	byPlace     index[place]
 	byPrincipal index[principal]
 	prefixes    map[prefixLength]int // number of prefixed rules
 	lengths     map[int8][]int       // lengths of the prefixes in the ACLs of a resource type, ascending
 }
 
-// place is the resource pattern of an ACL.
+// place is the resource pattern of an ACL. Its name is UTF-8.
 type place struct {
 	kind, pattern int8
 	name          string
@@ -111,7 +112,7 @@ func sortedRules(list []raft.ACL) []*rule {
 func (r *Rules) countPrefixes(list []raft.ACL, n int) {
 	for i := range list {
 		if a := &list[i]; a.Pattern == int8(kmsg.ACLResourcePatternTypePrefixed) {
-			p := prefixLength{a.ResourceType, len(a.Name)}
+			p := prefixLength{a.ResourceType, len(printable.Valid(a.Name))}
 			if r.prefixes[p] += n; r.prefixes[p] == 0 {
 				delete(r.prefixes, p)
 			}
@@ -128,7 +129,7 @@ func parseHost(text string) (host netip.Addr, anywhere bool) {
 	return host.Unmap(), false
 }
 
-func (r *rule) place() place { return place{r.ResourceType, r.Pattern, r.Name} }
+func (r *rule) place() place { return place{r.ResourceType, r.Pattern, printable.Valid(r.Name)} }
 
 func (r *rule) denies() bool { return r.Permission != int8(kmsg.ACLPermissionTypeAllow) }
 
@@ -137,11 +138,11 @@ func (r *rule) from(addr netip.Addr) bool {
 	return r.anywhere || r.host.IsValid() && (r.host == addr || r.host == addr.WithZone(""))
 }
 
-// about yields the rules for a resource, in slices that may be empty.
-func (r *Rules) about(kind kmsg.ACLResourceType, name string) iter.Seq[[]*rule] {
+// about yields the rules for a resource, in lists that may be empty. Every decision passes through here.
+func (r *Rules) about(kind kmsg.ACLResourceType, name string) iter.Seq[ruleList] {
 	const literal, prefixed = int8(kmsg.ACLResourcePatternTypeLiteral), int8(kmsg.ACLResourcePatternTypePrefixed)
-	return func(yield func([]*rule) bool) {
-		k := int8(kind)
+	return func(yield func(ruleList) bool) {
+		k, name := int8(kind), printable.Valid(name)
 		if !yield(r.byPlace.get(place{k, literal, name})) || name != wildcard && !yield(r.byPlace.get(place{k, literal, wildcard})) {
 			return
 		}
@@ -154,19 +155,21 @@ func (r *Rules) about(kind kmsg.ACLResourceType, name string) iter.Seq[[]*rule] 
 }
 
 // of yields those of one place's rules that apply to the client.
-func (c *Client) of(rules []*rule) iter.Seq[*rule] {
+func (c *Client) of(rules ruleList) iter.Seq[*rule] {
 	return func(yield func(*rule) bool) {
 		for _, who := range [...]string{c.Principal, everyone} {
-			for _, rule := range ofPrincipal(rules, who) {
-				if rule.from(c.Addr) && !yield(rule) {
-					return
+			for _, chunk := range rules.around(who) {
+				for _, rule := range ofPrincipal(chunk, who) {
+					if rule.from(c.Addr) && !yield(rule) {
+						return
+					}
 				}
 			}
 		}
 	}
 }
 
-// ofPrincipal returns those of one place's rules that have a principal.
+// ofPrincipal returns those of a chunk's rules that have a principal.
 func ofPrincipal(rules []*rule, who string) []*rule {
 	begin, _ := slices.BinarySearchFunc(rules, who, func(r *rule, who string) int { return cmp.Compare(r.Principal, who) })
 	end := begin

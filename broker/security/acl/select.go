@@ -20,7 +20,7 @@ func (r *Rules) Select(f *Filter) []raft.ACL {
 			}
 		}
 	}
-	slices.SortFunc(found, compareRules)
+	slices.SortFunc(found, func(a, b *rule) int { return raft.CompareACLs(&a.ACL, &b.ACL) })
 	list := make([]raft.ACL, len(found))
 	for i, rule := range found {
 		list[i] = rule.ACL
@@ -34,11 +34,11 @@ func (r *Rules) candidates(f *Filter) iter.Seq[[]*rule] {
 	case f.Name != nil:
 		return r.named(*f.Name, f.Principal)
 	case f.Principal != nil:
-		return slices.Values([][]*rule{r.byPrincipal.get(principal(*f.Principal))})
+		return slices.Values(r.byPrincipal.get(principal(*f.Principal)))
 	}
 	return func(yield func([]*rule) bool) {
-		for _, part := range &r.byPlace.parts {
-			for _, rules := range part {
+		for list := range r.byPlace.all {
+			for _, rules := range list {
 				if !yield(rules) {
 					return
 				}
@@ -52,12 +52,17 @@ func (r *Rules) candidates(f *Filter) iter.Seq[[]*rule] {
 func (r *Rules) named(name string, who *string) iter.Seq[[]*rule] {
 	return func(yield func([]*rule) bool) {
 		for kind := kmsg.ACLResourceTypeTopic; kind <= kmsg.ACLResourceTypeUser; kind++ {
-			for rules := range r.about(kind, name) {
+			for list := range r.about(kind, name) {
 				if who != nil {
-					rules = ofPrincipal(rules, *who)
+					list = list.around(*who)
 				}
-				if !yield(rules) {
-					return
+				for _, rules := range list {
+					if who != nil {
+						rules = ofPrincipal(rules, *who)
+					}
+					if !yield(rules) {
+						return
+					}
 				}
 			}
 		}

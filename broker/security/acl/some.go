@@ -14,9 +14,11 @@ func (r *Rules) AllowsSome(c Client, op kmsg.ACLOperation, kind kmsg.ACLResource
 		return false
 	}
 	for _, who := range [...]string{c.Principal, everyone} {
-		for _, rule := range r.byPrincipal.get(principal(who)) {
-			if rule.ResourceType == int8(kind) && rule.names(op) && !rule.denies() && rule.from(c.Addr) && !r.overridden(c, op, rule.place()) {
-				return true
+		for _, chunk := range r.byPrincipal.get(principal(who)) {
+			for _, rule := range chunk {
+				if rule.ResourceType == int8(kind) && rule.names(op) && !rule.denies() && rule.from(c.Addr) && !r.overridden(c, op, rule.place()) {
+					return true
+				}
 			}
 		}
 	}

@@ -388,3 +388,14 @@ func TestValuesAreCheckedAsInKafka(t *testing.T) {
 		}
 	}
 }
+
+func TestAQuotaHoldsForBothFormsOfAClientID(t *testing.T) {
+	const sent = "geb\xfchren"
+	for _, id := range []string{sent, "geb\uFFFDhren"} {
+		for _, user := range []Name{{}, Default, Named("alice")} {
+			if only(Produce, Entity{User: user, ClientID: Named(id)}, 100).Of(nil, "alice", []byte(sent), 0).limits[Produce] != 100 {
+				t.Errorf("the quota of %q with the user %v is missed", id, user)
+			}
+		}
+	}
+}

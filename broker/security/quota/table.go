@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"millrace/internal/printable"
 )
 
 const (
@@ -115,15 +117,18 @@ func (t *Table) Of(known *Client, user string, id []byte, loop int) *Client {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := &Client{table: t, gen: t.lastGen, user: user, id: string(id), loop: loop}
-	u, i := Named(user), Named(c.id)
+	u, sent, i := Named(user), Named(c.id), Named(printable.Valid(c.id)) // tools list an id that is not UTF-8 in the second form
 	for k := range clientKinds {
-		c.counters[k] = t.first(k, Entity{User: u, ClientID: i}, []Entity{
+		c.counters[k] = t.first(k, Entity{User: u, ClientID: sent}, []Entity{
+			{User: u, ClientID: sent},
 			{User: u, ClientID: i},
 			{User: u, ClientID: Default},
 			{User: u},
+			{User: Default, ClientID: sent},
 			{User: Default, ClientID: i},
 			{User: Default, ClientID: Default},
 			{User: Default},
+			{ClientID: sent},
 			{ClientID: i},
 			{ClientID: Default},
 		})
