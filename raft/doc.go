@@ -51,6 +51,8 @@
 //
 // The journal and the snapshot are stored twice. Stored (stored.go) checks the files of a stopped node, and replaces lost ones.
 //
+// Each replica rewrites those files when the metadata has given up a password or a key (stale_secrets.go).
+//
 // Any node may call Propose. A proposal that was forwarded to a leader that died is never answered: Propose returns
 // ErrOutcomeUnknown after two seconds, and ProposeAgain repeats the command. Latest repeats its reads itself.
 // docs/internals/replication-rules.md names the test of each rule.

@@ -164,7 +164,7 @@ func (n *Node) open() (err error) {
 		return fmt.Errorf("raft: this machine has no usable host name (%q): %w", name, err)
 	}
 	n.log, err = logdb.Open(logdb.Options{
-		Dir: filepath.Join(n.o.Dir, logDir), FS: patientFS{n.o.FS, n}, OnFailed: n.fail, Logger: n.o.Logger,
+		Dir: filepath.Join(n.o.Dir, logDir), FS: patientFS{n.o.FS, n}, OnFailed: n.fail, Logger: n.o.Logger, DropCovered: true,
 		MustExist: n.o.ExpectFormed && !exists(n.o.FS, filepath.Join(n.o.Dir, refetchName)),
 		SumFile: func(s raftpb.Snapshot) (logdb.FileSum, error) {
 			return sumFile(patientFS{n.o.FS, n}, snapshotPath(n.o.Dir, s))
@@ -196,6 +196,7 @@ func (n *Node) open() (err error) {
 	if err := n.start(); err != nil {
 		return n.orFailure(err)
 	}
+	go n.purgeSecrets()
 	if n.cluster != nil {
 		n.workers.Go(n.cluster.claim)
 		if exists(n.o.FS, n.cluster.refetchPath()) {

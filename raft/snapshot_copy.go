@@ -113,6 +113,22 @@ func (s storedSnapshot) writeCopy(log *slog.Logger, keep ...string) {
 	}
 }
 
+// removeCopiesBefore deletes the copies of the snapshots below an index. A copy above it may be about to be recorded.
+func removeCopiesBefore(fsys disk.FS, dir string, index uint64) error {
+	dir = filepath.Join(dir, logDir)
+	names, err := fsys.ReadDir(dir)
+	for _, name := range names {
+		var of uint64
+		if _, notCopy := fmt.Sscanf(name, snapshotCopyPrefix+"%d", &of); notCopy != nil || of >= index {
+			continue
+		}
+		if failed := fsys.Remove(filepath.Join(dir, name)); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
 // removeSnapshotFlags deletes the flag files that a crash has left below path. Dragonboat cannot start with a damaged one, and
 // keeps only the snapshot that the log names, with or without them.
 func removeSnapshotFlags(fsys disk.FS, path string) {

@@ -1,6 +1,8 @@
 package raft
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -44,6 +46,32 @@ func (n *Node) snapshotIfLarge() {
 	if _, err := host.RequestSnapshot(shardID, option, time.Minute); err != nil {
 		n.o.Logger.Warn("metadata snapshot not taken", "err", err)
 	}
+}
+
+// takeSnapshot takes a snapshot now, and waits for it.
+func (n *Node) takeSnapshot(option dragonboat.SnapshotOption) error {
+	host, err := n.hold()
+	if err != nil {
+		return err
+	}
+	defer n.release()
+	request := func() error {
+		ctx, cancel := context.WithTimeout(n.life, defaultTimeout)
+		defer cancel()
+		_, err := host.SyncRequestSnapshot(ctx, shardID, option)
+		return err
+	}
+	if err := request(); !errors.Is(err, dragonboat.ErrRejected) {
+		return err
+	}
+	// Dragonboat tries only once at an index, so an empty command advances it. On a full disk that would only use up the journal's reserve.
+	if err := n.mayWriteSnapshot(int64(len(encodeSnapshot(n.Image())))); err != nil {
+		return err
+	}
+	if _, err := n.Propose(n.life, AlterConfigs{}); err != nil {
+		return err
+	}
+	return request()
 }
 
 // snapshotPath returns the real path of a snapshot file, which dragonboat expects below its host name.

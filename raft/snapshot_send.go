@@ -78,12 +78,7 @@ func (s *snapshotSource) replace(index uint64, stored storedSnapshot, damage err
 	n := s.n
 	err := disk.MkdirAllDurable(n.o.FS, filepath.Dir(filepath.Dir(stored.path)), 0o755) // dragonboat panics without it
 	if err == nil {
-		err = n.takeSnapshot()
-	}
-	if errors.Is(err, dragonboat.ErrRejected) { // dragonboat takes only one snapshot at an index
-		if _, err = n.Propose(n.life, AlterConfigs{}); err == nil {
-			err = n.takeSnapshot()
-		}
+		err = n.takeSnapshot(dragonboat.DefaultSnapshotOption)
 	}
 	switch {
 	case err == nil:
@@ -93,19 +88,6 @@ func (s *snapshotSource) replace(index uint64, stored storedSnapshot, damage err
 		n.o.Logger.Error("the metadata snapshot and its copy are damaged or missing, and a new one cannot be taken yet: nodes that need it wait; keep this node running",
 			"damage", damage, "err", err)
 	}
-}
-
-// takeSnapshot takes a snapshot now, and waits for it.
-func (n *Node) takeSnapshot() error {
-	host, err := n.hold()
-	if err != nil {
-		return err
-	}
-	defer n.release()
-	ctx, cancel := context.WithTimeout(n.life, defaultTimeout)
-	defer cancel()
-	_, err = host.SyncRequestSnapshot(ctx, shardID, dragonboat.DefaultSnapshotOption)
-	return err
 }
 
 // read returns the content of one of the two files, if it has the size and the checksum of the snapshot.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/lni/dragonboat/v4"
+
 	"millrace/engine/disk"
 	"millrace/internal/testkit/eventually"
 	"millrace/internal/testkit/must"
@@ -43,7 +45,7 @@ func behindSnapshot(t *testing.T) (*group, *Node) {
 		})
 	}
 	proposers.Wait()
-	must.OK(t, a.takeSnapshot())
+	must.OK(t, a.takeSnapshot(dragonboat.DefaultSnapshotOption))
 	// Dragonboat compacts its log at the end of its next step, in which it can still send from it.
 	eventually.True(t, "the log is compacted", func() bool {
 		entries, _, err := a.log.IterateEntries(nil, 0, shardID, a.replicaID(), missed, missed+1, 0)

@@ -16,6 +16,7 @@ type stateMachine struct {
 	halted   atomic.Bool           // no further command may be applied
 	onHalt   func(error)           // called once, from Update
 	mayWrite func(int64) error     // called before a snapshot of that size is written; an error postpones it
+	stale    staleSecrets
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when image moves
@@ -24,7 +25,7 @@ type stateMachine struct {
 var _ statemachine.IConcurrentStateMachine = (*stateMachine)(nil)
 
 func newStateMachine(onHalt func(error), mayWrite func(int64) error) *stateMachine {
-	s := &stateMachine{onHalt: onHalt, mayWrite: mayWrite, changed: make(chan struct{})}
+	s := &stateMachine{onHalt: onHalt, mayWrite: mayWrite, changed: make(chan struct{}), stale: staleSecrets{noted: make(chan struct{}, 1)}}
 	s.image.Store(newImage())
 	return s
 }
@@ -64,6 +65,9 @@ func (s *stateMachine) Update(entries []statemachine.Entry) ([]statemachine.Entr
 			s.halted.Store(true)
 			s.onHalt(err)
 			continue
+		}
+		if dropsSecret(m, now) || refusesSecret(entries[i].Cmd, &r) {
+			s.stale.note(now.Index)
 		}
 		m = now
 	}
@@ -108,6 +112,7 @@ func (s *stateMachine) RecoverFromSnapshot(r io.Reader, _ []statemachine.Snapsho
 		s.onHalt(err)
 		return nil
 	}
+	s.stale.note(m.Index) // the commands that the snapshot stands for are unknown
 	s.publish(m)
 	return nil
 }

@@ -40,6 +40,8 @@ type Options struct {
 	FS  disk.FS
 	// MustExist makes Open fail with fs.ErrNotExist instead of creating a journal.
 	MustExist bool
+	// DropCovered makes Open remove the entries that the snapshot covers. Dragonboat does not read them after a restart.
+	DropCovered bool
 	// Salt returns the random part of a file's checksums; nil means crypto/rand.
 	Salt func() [16]byte
 	// RewriteBytes is the size from which a journal of mostly removed records is rewritten; 0 means 8 MiB.
@@ -132,9 +134,15 @@ func Open(o Options) (*DB, error) {
 	if r.cut > 0 {
 		o.Logger.Info("raft log: removed a torn last frame, which was never acknowledged", "bytes", r.cut, "frame", r.nextSeq)
 	}
+	if o.DropCovered {
+		for _, n := range r.state.nodes {
+			r.state.removeTo(n, n.snapshot.meta.Index)
+		}
+	}
 	db := &DB{o: o, deferred: map[nodeID]bool{}, state: r.state, abort: make(chan struct{})}
 	h := o.newHeader(r.header.generation+1, r.nextSeq)
 	db.journal, err = writeJournal(o.FS, path, h, r.state)
+	r.state.dropped = r.state.dropped && err != nil
 	if isNoSpace(err) && r.size > 0 {
 		// A full disk must not keep a broker from starting and serving reads. The old file has reserved space.
 		o.Logger.Warn("raft log: no space to rewrite the journal, continuing the old one", "err", err)
@@ -337,27 +345,65 @@ func (db *DB) rewriteIfLarge() {
 	if db.closed || db.failed != nil || db.journal.pos < max(db.o.RewriteBytes, 2*db.live) {
 		return
 	}
-	old := db.journal
+	if err := db.rewrite(); err != nil && db.failed == nil {
+		// The old file is still valid. Most likely the disk is full.
+		db.o.Logger.Warn("raft log: rewrite failed, keeping the old journal", "err", err)
+		db.live = db.journal.pos
+	}
+}
+
+// Purge rewrites the journal and its copy if they have removed entries, so that no file has them any more.
+func (db *DB) Purge() error {
+	db.write.Lock()
+	defer db.write.Unlock()
+	switch {
+	case db.closed:
+		return ErrClosed
+	case db.failed != nil || !db.state.dropped:
+		return db.failed
+	}
+	if err := db.rewrite(); err != nil || !db.state.dropped {
+		return err
+	}
+	return errors.New("raft log: the copy of the journal could not be rewritten")
+}
+
+// rewrite replaces the journal and its copy by files that have only the state. write must be held.
+func (db *DB) rewrite() error {
+	old, oldCopy := db.journal, db.second
 	h := db.o.newHeader(old.header.generation+1, old.nextSeq)
 	db.mu.RLock()
 	j, err := writeJournal(db.o.FS, old.path, h, db.state)
 	db.mu.RUnlock()
-	var lost *directoryError
-	switch {
-	case errors.As(err, &lost):
+	if _, lost := errors.AsType[*directoryError](err); lost {
 		db.fail(err)
-		return
-	case err != nil:
-		// The old file is still valid. Most likely the disk is full.
-		db.o.Logger.Warn("raft log: rewrite failed, keeping the old journal", "err", err)
-		db.live = old.pos
-		return
+	}
+	if err != nil {
+		return err
 	}
 	_ = old.file.Close() // the file is unlinked and no longer needed
 	clear(db.deferred)
 	db.journal, db.live, db.marked = j, j.pos, j.synced
 	db.size.Store(j.pos)
 	db.renewCopy()
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	db.state.dropped = db.state.dropped && oldCopy != nil && db.second == oldCopy
+	return nil
+}
+
+// RemovedTo returns the index up to which a replica has no entries.
+func (db *DB) RemovedTo(shardID, replicaID uint64) uint64 {
+	db.mu.RLock()
+	defer db.mu.RUnlock()
+	switch n := db.state.nodes[nodeID{shardID, replicaID}]; {
+	case n == nil:
+		return 0
+	case len(n.entries) == 0:
+		return n.snapshot.meta.Index
+	default:
+		return n.entries[0].Index - 1
+	}
 }
 
 // LastIndex returns the index up to which a replica's log is durable, 0 if it is empty.
@@ -596,7 +642,7 @@ func (db *DB) RemoveEntriesTo(shardID, replicaID, index uint64) error {
 	defer db.write.Unlock()
 	id := nodeID{shardID, replicaID}
 	db.mu.Lock()
-	db.state.node(id).removeTo(index)
+	db.state.removeTo(db.state.node(id), index)
 	db.deferred[id] = true
 	db.mu.Unlock()
 	return nil

@@ -136,16 +136,17 @@ func (s *state) apply(r record) error {
 		}
 		n.snapshot = saved
 		if r.typ == recordInstalled {
-			n.entries = nil
+			n.entries, s.dropped = nil, true
 		}
 	case recordRemovedTo:
 		index, k := binary.Uvarint(r.body)
 		if k != len(r.body) || k <= 0 {
 			return errRecord
 		}
-		n.removeTo(index)
+		s.removeTo(n, index)
 	case recordRemoved:
 		delete(s.nodes, r.id)
+		s.dropped = s.dropped || len(n.entries) > 0
 	default:
 		return errors.New("unknown type: written by a newer version")
 	}

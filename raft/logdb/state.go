@@ -27,6 +27,8 @@ type savedSnapshot struct {
 // entries. DB.mu guards it.
 type state struct {
 	nodes map[nodeID]*node
+	// dropped is set if the files may have entries that nodes no longer has.
+	dropped bool
 }
 
 // node is one replica. Invariant: entries are consecutive. The first one is removedTo+1, unless the log begins after
@@ -88,7 +90,8 @@ func (n *node) appendEntry(e pb.Entry) error {
 	return nil
 }
 
-func (n *node) removeTo(index uint64) {
+// removeTo removes a replica's entries up to an index.
+func (s *state) removeTo(n *node, index uint64) {
 	n.removedTo = max(n.removedTo, index)
 	k := 0
 	for k < len(n.entries) && n.entries[k].Index <= index {
@@ -96,6 +99,7 @@ func (n *node) removeTo(index uint64) {
 	}
 	if k > 0 {
 		n.entries = slices.Clone(n.entries[k:]) // a clone, so that the memory of removed entries is freed
+		s.dropped = true
 	}
 }
 
