@@ -103,6 +103,9 @@ func (s *Settings) addCredentials(login map[string]string) error {
 		return nil
 	}
 	s.copyTo(login, tokenSettings)
+	if encodesHeader(s.values) { // the login has the result, so that its readers need not know the setting
+		login[clientIDSetting], login[clientSecretSetting] = clientCredentials(s.values, moduleOptions(login))
+	}
 	return readStores(login, moduleOptions(login), issuerStores)
 }
 

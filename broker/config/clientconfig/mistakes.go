@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// librdkafkaNames has the settings that only librdkafka knows, each with the setting that replaces it in Java's format.
+// librdkafkaNames has the settings that only librdkafka knows, each with the setting that replaces it in Java's format, if any.
 var librdkafkaNames = map[string]string{
 	"metadata.broker.list":           "bootstrap.servers",
 	"sasl.mechanisms":                "sasl.mechanism",
@@ -24,6 +24,12 @@ var librdkafkaNames = map[string]string{
 	"ssl.key.location":               "ssl.keystore.location",
 	"ssl.certificate.pem":            "ssl.keystore.certificate.chain",
 	"ssl.key.pem":                    "ssl.keystore.key",
+
+	"sasl.kerberos.kinit.cmd": "", "sasl.kerberos.min.time.before.relogin": "",
+	"sasl.oauthbearer.config": "", "sasl.oauthbearer.extensions": "", "sasl.oauthbearer.method": "", "sasl.oauthbearer.grant.type": "",
+	"sasl.oauthbearer.metadata.authentication.type": "", "sasl.oauthbearer.assertion.jwt.template.file": "", "sasl.oauthbearer.assertion.private.key.pem": "",
+	"ssl.ca.certificate.stores": "", "ssl.crl.location": "", "ssl.curves.list": "", "ssl.sigalgs.list": "",
+	"ssl.engine.id": "", "ssl.engine.location": "", "ssl.providers": "",
 }
 
 var (
@@ -44,7 +50,7 @@ func withMistakes(err error, values map[string]string) error {
 func librdkafkaMistake(values map[string]string) []string {
 	var found, needed []string
 	for _, name := range slices.Sorted(maps.Keys(librdkafkaNames)) {
-		if java := librdkafkaNames[name]; values[name] != "" && values[java] == "" {
+		if java := librdkafkaNames[name]; values[name] != "" && java != "" && values[java] == "" {
 			found, needed = append(found, name), append(needed, java)
 		}
 	}

@@ -56,3 +56,24 @@ func TestFailedConnectionsNameTheFormatOfAFile(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesOfLibrdkafkaAreNoTypingMistakes(t *testing.T) {
+	for _, name := range strings.Fields(`sasl.mechanisms sasl.username sasl.password sasl.kerberos.keytab sasl.kerberos.principal sasl.kerberos.kinit.cmd
+		sasl.oauthbearer.client.id sasl.oauthbearer.client.secret sasl.oauthbearer.config sasl.oauthbearer.extensions sasl.oauthbearer.method
+		sasl.oauthbearer.grant.type sasl.oauthbearer.sub.claim.name sasl.oauthbearer.assertion.file sasl.oauthbearer.assertion.claim.aud
+		ssl.ca.location ssl.ca.pem ssl.ca.certificate.stores ssl.certificate.location ssl.certificate.pem ssl.key.location ssl.key.pem
+		ssl.crl.location ssl.curves.list ssl.sigalgs.list ssl.engine.id ssl.engine.location ssl.providers`) {
+		if s, err := settingsOf(t, plainLogin+name+"=SCRAM-SHA-256"); err != nil || s.SASL.Name() != "PLAIN" {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for text, want := range map[string]string{
+		"security.protocol=SASL_SSL\nsasl.mechanisms=PLAIN":                     "sasl.mechanism is missing",
+		"security.protocol=SSL\nssl.certificate.location=a\nssl.key.location=b": "would connect as ANONYMOUS; the file is in librdkafka's format",
+		plainLogin + "sasl.mechanims=PLAIN":                                     "did you mean sasl.mechanism?",
+	} {
+		if _, err := settingsOf(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v; want %s", text, err, want)
+		}
+	}
+}

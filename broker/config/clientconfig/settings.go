@@ -43,7 +43,7 @@ var mechanisms = map[string]func(s *Settings, values map[string]string, module a
 // authenticate in another way than the file says.
 var names = []string{
 	"security.protocol", "bootstrap.servers",
-	"sasl.mechanism", "sasl.jaas.config", tokenEndpoint, clientIDSetting, clientSecretSetting, scopeSetting, serviceSetting,
+	"sasl.mechanism", "sasl.jaas.config", tokenEndpoint, urlencodeSetting, clientIDSetting, clientSecretSetting, scopeSetting, serviceSetting,
 	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type", "ssl.truststore.certificates",
 	"ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.key.password",
 	"ssl.endpoint.identification.algorithm", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.protocol",
@@ -61,8 +61,7 @@ func New(values map[string]string) (*Settings, error) {
 
 func newSettings(values map[string]string, open func(certs.Options) (*certs.Store, error)) (*Settings, error) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		family, _, _ := strings.Cut(name, ".")
-		if near := config.Nearest(name, names); near != "" && near != name && slices.Contains([]string{"security", "sasl", "ssl"}, family) && !slices.Contains(config.BrokerNames(), name) {
+		if near := meantName(name); near != "" {
 			return nil, fmt.Errorf("there is no setting %s; did you mean %s?", name, near)
 		}
 	}
@@ -94,7 +93,20 @@ func newSettings(values map[string]string, open func(certs.Options) (*certs.Stor
 	if s.SASL == nil {
 		s.User = s.certified()
 	}
+	if s.Protocol == "SSL" && s.User == Anonymous && values["ssl.certificate.location"]+values["ssl.certificate.pem"] != "" {
+		return nil, errors.New("the client's certificate is not read, so it would connect as " + Anonymous)
+	}
 	return s, nil
+}
+
+// meantName returns the setting for which a name is probably a typing mistake, or "". No name that Kafka or librdkafka has is one.
+func meantName(name string) string {
+	family, _, _ := strings.Cut(name, ".")
+	_, ofLibrdkafka := librdkafkaNames[name]
+	if !slices.Contains([]string{"security", "sasl", "ssl"}, family) || slices.Contains(names, name) || ofLibrdkafka || slices.Contains(config.BrokerNames(), name) {
+		return ""
+	}
+	return config.Nearest(name, names)
 }
 
 // Anonymous is the name of clients without a login and a certificate.

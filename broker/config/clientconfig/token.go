@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -14,8 +13,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
-	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/clientcredentials"
 
 	"millrace/broker/security/auth"
 	"millrace/broker/security/certs"
@@ -26,6 +23,7 @@ import (
 // Kafka's settings of OAUTHBEARER. Older clients have the last three in sasl.jaas.config, without the part before the last words.
 const (
 	tokenEndpoint       = "sasl.oauthbearer.token.endpoint.url"
+	urlencodeSetting    = "sasl.oauthbearer.header.urlencode"
 	clientIDSetting     = "sasl.oauthbearer.client.credentials.client.id"
 	clientSecretSetting = "sasl.oauthbearer.client.credentials.client.secret"
 	scopeSetting        = "sasl.oauthbearer.scope"
@@ -41,9 +39,9 @@ const (
 // grant of OAuth).
 type tokenSource struct {
 	endpoint          *url.URL
-	id, secret, scope string
+	id, secret, scope string            // id and secret as the header has them
 	extensions        map[string]string // of SASL, such as logicalCluster
-	transport         http.RoundTripper
+	client            *http.Client
 
 	mu         sync.Mutex // guards the rest; not held during a request
 	last       string
@@ -71,8 +69,16 @@ func newTokenSource(values, options map[string]string) (*tokenSource, error) {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
 	s := &tokenSource{
-		transport: transport, endpoint: endpoint, id: cmp.Or(values[clientIDSetting], options["clientId"]), secret: cmp.Or(values[clientSecretSetting], options["clientSecret"]),
-		scope: cmp.Or(values[scopeSetting], options["scope"]), extensions: map[string]string{},
+		client: &http.Client{Transport: transport, CheckRedirect: checkRedirect}, endpoint: endpoint,
+		scope: strings.TrimSpace(cmp.Or(values[scopeSetting], options["scope"])), extensions: map[string]string{},
+	}
+	urlencode := strings.ToLower(cmp.Or(strings.TrimSpace(values[urlencodeSetting]), "false"))
+	if urlencode != "true" && urlencode != "false" {
+		return nil, fmt.Errorf("%s: write true or false", urlencodeSetting)
+	}
+	s.id, s.secret = clientCredentials(values, options)
+	if decoded, err := url.QueryUnescape(s.scope); err == nil && !encodesHeader(values) { // Kafka then sends the scope as it is written
+		s.scope = decoded
 	}
 	for option, value := range options {
 		if name, ok := strings.CutPrefix(option, "extension_"); ok {
@@ -83,6 +89,21 @@ func newTokenSource(values, options map[string]string) (*tokenSource, error) {
 		return nil, fmt.Errorf("%s needs %s and %s", tokenEndpoint, clientIDSetting, clientSecretSetting)
 	}
 	return s, nil
+}
+
+func encodesHeader(values map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(values[urlencodeSetting]), "true")
+}
+
+// clientCredentials returns the id and the secret for the header. RFC 6749 asks for URL encoding, but many issuers do not decode it.
+// So, as in Kafka, it is off by default.
+func clientCredentials(values, options map[string]string) (id, secret string) {
+	id = strings.TrimSpace(cmp.Or(values[clientIDSetting], options["clientId"]))
+	secret = strings.TrimSpace(cmp.Or(values[clientSecretSetting], options["clientSecret"]))
+	if encodesHeader(values) {
+		return url.QueryEscape(id), url.QueryEscape(secret)
+	}
+	return id, secret
 }
 
 // issuerTLS returns the TLS configuration that the options of the login module describe. A login has the content of their stores.
@@ -135,37 +156,12 @@ func (s *tokenSource) request(ctx context.Context) (oauth.Auth, error) {
 	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: s.endpoint}) // the request reports the error
 	dial.System.Await(ctx, cmp.Or(proxy, s.endpoint).Hostname())
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Transport: s}), tokenTimeout)
-	defer cancel()
-	grant := clientcredentials.Config{ClientID: s.id, ClientSecret: s.secret, TokenURL: s.endpoint.String(), Scopes: strings.Fields(s.scope), AuthStyle: oauth2.AuthStyleInHeader}
-	token, err := grant.Token(ctx)
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		// Only the fields of RFC 6749, section 5.2, are shown: error pages may repeat the request with its credentials.
-		reason := strings.ReplaceAll(strings.TrimSpace(refusal.ErrorCode+" "+refusal.ErrorDescription), s.secret, "[hidden]")
-		return oauth.Auth{}, errors.New(strings.TrimSuffix(fmt.Sprintf("token: %s responds with %s: %.200s", s.endpoint.Host, refusal.Response.Status, reason), ": "))
-	}
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err // without the URL, whose query may have the secret
-	}
+	token, life, err := s.ask(ctx)
 	if err != nil {
 		return oauth.Auth{}, fmt.Errorf("token: %s: %w", s.endpoint.Host, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last, s.reuseUntil = token.AccessToken, began.Add(min(token.Expiry.Sub(began)/2, tokenReuse)) // a token of unknown life is used once
-	return oauth.Auth{Token: token.AccessToken}, nil
-}
-
-// RoundTrip makes package oauth2 work with the issuers that Kafka's clients work with. Like them, it sends the id and the secret without
-// URL encoding, and takes the response for JSON whatever its content type is.
-func (s *tokenSource) RoundTrip(req *http.Request) (*http.Response, error) {
-	if _, _, ok := req.BasicAuth(); ok { // a redirect to another host has no credentials
-		req = req.Clone(req.Context())
-		req.SetBasicAuth(s.id, s.secret)
-	}
-	resp, err := s.transport.RoundTrip(req)
-	if err == nil {
-		resp.Header.Set("Content-Type", "application/json")
-	}
-	return resp, err
+	s.last, s.reuseUntil = token, began.Add(min(life/2, tokenReuse)) // a token of unknown life is used once
+	return oauth.Auth{Token: token}, nil
 }

@@ -186,7 +186,6 @@ var foreign = map[string][]string{
 	"github.com/go-jose/go-jose":      {"broker/security/auth"},
 	"github.com/jcmturner":            {"broker/security/auth/kerberos"},
 	"net/http":                        {"tools", "perf", "broker/security/auth/jwks", "broker/config/clientconfig", "broker/tier/s3"},
-	"golang.org/x/oauth2":             {"broker/config/clientconfig"},
 	"github.com/aws":                  {"broker/tier/s3"},
 	"github.com/johannesboyne":        {"tools"},
 	"testing":                         {"tools", "netpoll"},
