@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"millrace/broker/tier/store"
@@ -63,11 +64,11 @@ var passing = map[string]bool{
 type refusal struct {
 	Code, Message string
 	Region        string // of the bucket, if the server names it
+	ServerTime    string // in Amazon's refusal of a request's time
 
 	status    int
 	action    string
 	requestID string
-	dated     bool   // the response has the server's time
 	redirect  string // host and port of a temporary redirect that may be followed
 }
 
@@ -115,13 +116,21 @@ func (r *refusal) mayBeOfCredentials() bool {
 	return staleCredentials[r.Code] || r.status == http.StatusUnauthorized || r.status == http.StatusForbidden && r.Code != "InvalidObjectState"
 }
 
+// timeWords matches the messages of servers that have no code of their own for a wrong time.
+var timeWords = regexp.MustCompile(`(?i)\b(clock|date|time|timestamp)\b`)
+
+// ofTime reports whether the server has refused the time of the signature.
+func (r *refusal) ofTime() bool {
+	return r.Code == "RequestTimeTooSkewed" || (r.status == http.StatusBadRequest || r.status == http.StatusForbidden) && !passing[r.Code] && timeWords.MatchString(r.Message)
+}
+
 // refusalOf returns the error of a response. Only NoSuchKey for a key means that an object is missing: another 404 may come
 // from a proxy or a missing bucket.
 //
 // The SDK's error is not used. It lacks the element Region, which is the only place where Garage names its region, and for a
 // proxy's page of HTML it is a syntax error.
 func refusalOf(action string, asked *url.URL, resp *http.Response, body []byte) error {
-	r := refusal{status: resp.StatusCode, action: action, requestID: resp.Header.Get("X-Amz-Request-Id"), dated: resp.Header.Get("Date") != ""}
+	r := refusal{status: resp.StatusCode, action: action, requestID: resp.Header.Get("X-Amz-Request-Id")}
 	_ = xml.Unmarshal(body, &r) // a proxy may send any text
 	switch {
 	case r.Code == "NoSuchKey" && action != actionList:

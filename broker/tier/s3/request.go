@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -27,8 +28,8 @@ const (
 	askFirstBytes = 1 << 20
 	// responseMax limits a response that is not an object. The largest is a listing, with at most 1000 keys of 1024 bytes.
 	responseMax = 16 << 20
-	// correctionsMax lets one call correct its credentials, region, clock and address.
-	correctionsMax = 4
+	// correctionsMax lets one call correct its credentials, region and address once, and its clock twice.
+	correctionsMax = 5
 )
 
 // operation calls one method of the client, to which it passes the options.
@@ -39,6 +40,7 @@ type request struct {
 	action   string
 	redirect string // host and port of a temporary redirect
 	renewed  bool   // the credentials were renewed for this request
+	mistimed int    // number of refusals of its time
 }
 
 // call runs an operation, and names key in its error. It runs the operation again only if the refusal says how to correct the
@@ -73,7 +75,8 @@ func (b *bucket) correct(ctx context.Context, s *session, keys aws.Credentials, 
 		b.replaceSession(s, &next)
 	case refused.redirect != "":
 		r.redirect = refused.redirect // for this request only, as S3 demands
-	case refused.Code == "RequestTimeTooSkewed" && refused.dated: // the client has taken the time from the response
+	case refused.ofTime() && r.mistimed < 2: // see setDate
+		r.mistimed++
 	case refused.mayBeOfCredentials() && !r.renewed:
 		r.renewed = true
 		return b.renew(ctx, s, keys, staleCredentials[refused.Code])
@@ -99,7 +102,8 @@ func (b *bucket) send(ctx context.Context, s *session, keys aws.Credentials, r r
 			if resp, failure = b.exchange(s, r.action, req); resp == nil {
 				return nil, failure
 			}
-			return resp, nil // also a refusal, from which the client learns the server's time
+			r.setDate(resp, failure)
+			return resp, nil // also a refusal, from which the client learns the time
 		})
 	})
 	switch _, ofSDK := errors.AsType[*smithy.OperationError](err); {
@@ -111,6 +115,20 @@ func (b *bucket) send(ctx context.Context, s *session, keys aws.Credentials, r r
 		return context.Cause(ctx) // the SDK would report a call that has run out of time as cancelled
 	}
 	return fmt.Errorf("%.2000w", err)
+}
+
+// setDate decides by which clock later requests are signed. The SDK would take the Date of every response, which a proxy with a wrong
+// clock may have written. It gets one only if the server has refused a request's time: first the server's, and if that is refused too,
+// this machine's.
+func (r request) setDate(resp *http.Response, failure error) {
+	refused, ok := errors.AsType[*refusal](failure)
+	if !ok || !refused.ofTime() {
+		resp.Header.Del("Date")
+	} else if r.mistimed > 0 {
+		resp.Header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
+	} else if at, err := time.Parse(time.RFC3339, refused.ServerTime); err == nil {
+		resp.Header.Set("Date", at.UTC().Format(http.TimeFormat))
+	}
 }
 
 // adjust changes a request before it is signed. It removes what the SDK adds and S3 does not need: Google's store rewrites

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -139,11 +140,23 @@ func (b *bucket) newClient(c aws.Config, endpoint string) *awss3.Client {
 func configureTransport(t *http.Transport) {
 	t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout, t.DisableCompression = 32, time.Minute, true
 	t.DialContext = dial.Dialer{Timeout: awshttp.DefaultDialConnectTimeout}.DialContext
+	t.Proxy = proxyOf
 	t.ForceAttemptHTTP2, t.TLSNextProto, t.Protocols = false, nil, new(http.Protocols)
 	t.Protocols.SetHTTP1(true)
 	if t.TLSClientConfig != nil {
 		t.TLSClientConfig.NextProtos = nil // the clone of a transport still offers what the original did
 	}
+}
+
+// proxyOf returns the proxy for a request, and refuses one that a redirect sends to another scheme, host or port. The providers of
+// credentials would follow it with their tokens, and this is the only hook that the SDK's client leaves them.
+func proxyOf(r *http.Request) (*url.URL, error) {
+	if redirect := r.Response; redirect != nil {
+		if from := redirect.Request.URL; r.URL.Scheme != from.Scheme || r.URL.Host != from.Host {
+			return nil, fmt.Errorf("the broker sends no token after a redirect from %s://%s to another server", from.Scheme, from.Host)
+		}
+	}
+	return http.ProxyFromEnvironment(r)
 }
 
 // namesRegion reports whether a variable or the profile has a region.

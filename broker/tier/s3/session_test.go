@@ -210,3 +210,60 @@ func TestCommandsOutlastSingleFailures(t *testing.T) {
 		t.Errorf("%v after %d requests", err, requests.Load())
 	}
 }
+
+func TestAWrongDateHeaderStopsNoRequest(t *testing.T) {
+	var refusals, refuseNext atomic.Int64
+	var ahead atomic.Int64 // of the store's clock, which it names if it differs from this machine's
+	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Date", time.Now().Add(20*time.Minute).UTC().Format(http.TimeFormat))
+		now := time.Now().Add(time.Duration(ahead.Load()))
+		signed, _ := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
+		switch skewed := now.Sub(signed).Abs() > 15*time.Minute || refuseNext.Swap(0) == 1; {
+		case skewed && ahead.Load() != 0:
+			refusals.Add(1)
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprintf(w, "<Error><Code>RequestTimeTooSkewed</Code><ServerTime>%s</ServerTime></Error>", now.UTC().Format(time.RFC3339))
+		case skewed:
+			refusals.Add(1)
+			refuse(w, http.StatusForbidden, "RequestTimeTooSkewed")
+		case r.Method == http.MethodGet:
+			refuse(w, http.StatusNotFound, "NoSuchKey")
+		}
+	}))
+	use := func(when string, want int64) {
+		t.Helper()
+		for range 2 {
+			if err := errors.Join(s.Delete(t.Context(), "k"), s.Get(t.Context(), "k", 0, make([]byte, 1))); !errors.Is(err, store.ErrNotFound) || strings.Contains(err.Error(), "Skewed") {
+				t.Errorf("%s: %v", when, err)
+			}
+		}
+		if got := refusals.Swap(0); got != want {
+			t.Errorf("%s: %d refusals, want %d", when, got, want)
+		}
+	}
+	use("with right clocks", 0)
+	refuseNext.Store(1)
+	use("after a request that was too long on its way", 2)
+	ahead.Store(int64(3 * time.Hour))
+	use("with three different clocks", 1)
+}
+
+func TestTokensForCredentialsFollowNoRedirectToAnotherServer(t *testing.T) {
+	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("%s got the token", r.URL) }))
+	defer target.Close()
+	var asked atomic.Bool
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		asked.Store(true)
+		http.Redirect(w, r, target.URL, http.StatusTemporaryRedirect)
+	}))
+	defer agent.Close()
+	s := serve(t, accepting)
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_CONTAINER_CREDENTIALS_FULL_URI": agent.URL, "AWS_CONTAINER_AUTHORIZATION_TOKEN": "horse",
+	} {
+		t.Setenv(name, value)
+	}
+	if err := s.Delete(t.Context(), "k"); err == nil || !asked.Load() || !strings.Contains(err.Error(), "after a redirect") {
+		t.Errorf("the agent was asked: %v; %v", asked.Load(), err)
+	}
+}
