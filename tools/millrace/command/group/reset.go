@@ -36,8 +36,8 @@ milliseconds), or an age (15m, 7d). An offset that a partition does not have bec
 
 --from-file takes one of these files, and refuses a table whose columns are ambiguous:
 
-  - The table that this command has printed. The offsets come from its column TO. With --undo they come from FROM, and the command
-    deletes the offsets that the group did not have before.
+  - The table that this command has printed, with its header. The offsets come from its column TO. With --undo they come from FROM,
+    and the command deletes the offsets that the group did not have before.
   - The table of millrace group describe, or the CSV of kafka-consumer-groups.sh --export.
   - Another table with the columns TOPIC, PARTITION and either TO or OFFSET. A table with several groups also needs GROUP.`,
 		Example: `  millrace group reset-offsets billing --to 2h

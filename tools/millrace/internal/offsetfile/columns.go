@@ -14,8 +14,8 @@ type columns struct {
 	header                                    *header // nil if the columns are guessed
 }
 
-// guessColumns returns the columns of a line without a header, or nil. Four fields are those of a reset's table if the second is a
-// number, unless the first is the group.
+// guessColumns returns the columns of a line without a header, or nil. Of four fields the first must be a group: two numbers after
+// the partition may be a reset's FROM and TO, but also an offset and the end or the lag.
 func guessColumns(line, group string) *columns {
 	c := &columns{separator: separatorOf(line), group: -1, partition: 1, offset: 2, previous: -1}
 	fields := c.split(line, "")
@@ -24,8 +24,6 @@ func guessColumns(line, group string) *columns {
 	}
 	switch {
 	case len(fields) == 3:
-	case c.separator == ' ' && isNumber(fields[1]):
-		c.previous, c.offset = 2, 3
 	case isNumber(fields[2]) && (fields[0] == group || !isNumber(fields[1])):
 		c.group, c.topic, c.partition, c.offset = 0, 1, 2, 3
 	default: // such as an offset with a comma in it

@@ -48,7 +48,7 @@ var (
 	// numberField matches a line with a field that is a number, which no title has.
 	numberField = regexp.MustCompile(`[,;\t|][ "]*\d+[ "]*([,;\t|]|$)|^\s*\S+\s+\d+\s+[\d-]`)
 	// brokenRow matches a line that begins with a topic, a partition and something like an offset.
-	brokenRow = regexp.MustCompile(`^\s*"?[\w.-]+"?(\s*[,;\t|][ "]*\d+[ "]*[,;\t|][^,;\t|]|\s+\d+(\s+\S*\d\S*){1,2}\s*$)`)
+	brokenRow = regexp.MustCompile(`^\s*"?[\w.-]+"?(\s*[,;\t|][ "]*\d+[ "]*[,;\t|][^,;\t|]|\s+\d+(\s+(-|\S*\d\S*))+\s*$)`)
 )
 
 // Parse reads the offsets of a group.
@@ -118,7 +118,7 @@ func (p *parser) add(line string, number int) error {
 	c := p.columns
 	if c == nil {
 		if c = guessColumns(line, p.group); c == nil {
-			return fmt.Errorf("%.60q is neither a header, such as TOPIC PARTITION FROM TO, nor TOPIC,PARTITION,OFFSET", line)
+			return fmt.Errorf("%.60q is neither a header, such as TOPIC PARTITION FROM TO, nor TOPIC,PARTITION,OFFSET: further columns need a header that names them", line)
 		}
 	}
 	fields := c.split(line, p.group)
