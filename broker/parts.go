@@ -71,7 +71,7 @@ func (b *Broker) openHandlers(img *raft.Image) {
 	b.coordinators = coordinatorapi.New(coordinatorapi.Options{
 		NodeID: b.nodeID, Config: b.conf, Logger: b.log, Now: b.now, Image: img, View: b.view, Meta: b.meta, Partitions: b.partitions,
 		Storage: b.dirs.Home(), Repaired: b.repairedLogs(), Authorizer: b.acls, Admin: b.admin, ProducerIDs: b.producerIDs,
-		Workers: b.workers, Loaders: b.loaders, AdjustGroups: b.opts.Hooks.Groups, Sources: b.groupCopier,
+		Workers: b.workers, Loaders: b.loaders, AdjustGroups: b.opts.Hooks.Groups, Sources: b.groupCopier, NetworkBytes: b.net.TotalMemory(),
 	})
 	b.deadLetters = deadletter.New(deadletter.Options{
 		NodeID: b.nodeID, Config: b.conf, Logger: b.log, Now: b.now, View: b.view, Meta: b.meta, Partitions: b.partitions, Workers: b.workers,

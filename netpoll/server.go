@@ -99,6 +99,9 @@ func New(o Options, h Handler) (*Server, error) {
 // Loops are the server's loops, the same ones from New to the end.
 func (s *Server) Loops() []*Loop { return s.loops }
 
+// TotalMemory returns the budget that is in force for Options.TotalMemory.
+func (s *Server) TotalMemory() int64 { return s.memory.total }
+
 // StartLoops runs the loops without accepting connections yet.
 func (s *Server) StartLoops() {
 	s.mu.Lock()

@@ -88,46 +88,28 @@ func (h *Handlers) LeaveGroup(rc *request.Context, c request.Responder, req *kms
 
 // DescribeGroups asks the coordinator of each group.
 func (h *Handlers) DescribeGroups(rc *request.Context, c request.Responder, req *kmsg.DescribeGroupsRequest) {
-	c.Offload(func() { h.describeClassicGroups(rc, c, req) })
-}
-
-func (h *Handlers) describeClassicGroups(rc *request.Context, c request.Responder, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
-	named := request.Seen[string]{}
-	req.Groups = slices.DeleteFunc(req.Groups, func(id string) bool {
-		if !named.Add(id) {
-			return true
-		}
-		if h.acls.Authorize(rc, acl.Describe, acl.Group, id) {
-			return false
-		}
-		rg := kmsg.NewDescribeGroupsResponseGroup()
-		rg.Group, rg.ErrorCode = id, errcode.GroupAuthorizationFailed
-		resp.Groups = append(resp.Groups, rg)
-		return true
-	})
-	all := request.NewMerger(len(req.Groups), func() { c.Respond(resp) })
-	for _, id := range req.Groups {
-		one := kmsg.NewPtrDescribeGroupsRequest()
-		one.Version, one.IncludeAuthorizedOperations, one.Groups = req.Version, req.IncludeAuthorizedOperations, []string{id}
-		refusal := kmsg.NewPtrDescribeGroupsResponse()
-		rg := kmsg.NewDescribeGroupsResponseGroup()
-		rg.Group = id
-		refusal.Groups = append(refusal.Groups, rg)
-		token := &groupCall{call: c, finish: func(r kmsg.Response) {
-			all.Part(func() {
-				for _, g := range r.(*kmsg.DescribeGroupsResponse).Groups {
-					if g.Group = id; req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-						g.AuthorizedOperations = h.acls.Operations(rc, acl.Group, g.Group)
-					}
-					resp.Groups = append(resp.Groups, g)
-				}
-			})
-		}}
-		h.onGroupToken(token, &one.Groups[0], refusal, func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
+	h.describeEachGroup(rc, c, resp, req.Groups, groupDescriber{
+		empty: func(id string, code int16) kmsg.Response {
+			r, g := kmsg.NewPtrDescribeGroupsResponse(), kmsg.NewDescribeGroupsResponseGroup()
+			g.Group, g.ErrorCode = id, code
+			r.Groups = append(r.Groups, g)
+			return r
+		},
+		ask: func(id string, now time.Time, s *group.Machine, t *groupCall) group.Effects {
+			one := kmsg.NewPtrDescribeGroupsRequest()
+			one.Version, one.Groups = req.Version, []string{id}
 			return s.DescribeGroups(now, t, clientOf(rc), rc.Version, one)
-		})
-	}
+		},
+		add: func(id string, r kmsg.Response) {
+			for _, g := range r.(*kmsg.DescribeGroupsResponse).Groups {
+				if g.Group = id; req.IncludeAuthorizedOperations && g.ErrorCode == errcode.None {
+					g.AuthorizedOperations = h.acls.Operations(rc, acl.Group, g.Group)
+				}
+				resp.Groups = append(resp.Groups, g)
+			}
+		},
+	})
 }
 
 // DeleteGroups asks the coordinator of each group.

@@ -19,8 +19,8 @@ type groupDescriber struct {
 	empty func(id string, code int16) kmsg.Response
 	// ask passes a request for one group to its coordinator.
 	ask func(id string, now time.Time, s *group.Machine, t *groupCall) group.Effects
-	// add adds the group of an answer to resp, under the id in the request. It is called on workers, because a group may have
-	// thousands of members. Its calls do not overlap.
+	// add adds the group of an answer to resp, under the id in the request. For a group.Described it is called on a worker,
+	// because it may read thousands of members. Its calls do not overlap.
 	add func(id string, r kmsg.Response)
 }
 
@@ -33,20 +33,50 @@ func (h *Handlers) describeEachGroup(rc *request.Context, c request.Responder, r
 func (h *Handlers) askEachCoordinator(rc *request.Context, c request.Responder, resp kmsg.Response, ids []string, d groupDescriber) {
 	ids = h.describable(rc, ids, func(id string) { d.add(id, d.empty(id, errcode.GroupAuthorizationFailed)) })
 	all := request.NewMerger(len(ids), func() { c.Respond(resp) })
+	most := 2 * h.groups.cfg.BytesMax
+	room := most // guarded by all
 	for _, id := range ids {
-		token := &groupCall{call: c, finish: func(r kmsg.Response) {
-			h.workers.Go(func(context.Context) {
-				if described, ok := r.(*group.Described); ok {
-					r = described.Complete()
+		add := func(r kmsg.Response) {
+			size := describedBytes(r)
+			all.Part(func() {
+				switch {
+				case size > most:
+					r = d.empty(id, errcode.GroupMaxSizeReached)
+				case size > room: // after this code clients ask again, and Kafka's only for the groups that have it
+					r = d.empty(id, errcode.CoordinatorLoadInProgress)
+				default:
+					room -= size
 				}
-				all.Part(func() { d.add(id, r) })
+				d.add(id, r)
 			})
+		}
+		token := &groupCall{call: c, finish: func(r kmsg.Response) {
+			if described, ok := r.(*group.Described); ok {
+				h.workers.Go(func(context.Context) { add(described.Complete()) })
+			} else {
+				add(r)
+			}
 		}}
 		stored := id
 		h.onGroupToken(token, &stored, d.empty(id, errcode.None), func(now time.Time, s *group.Machine, t *groupCall) group.Effects {
 			return d.ask(stored, now, s, t)
 		})
 	}
+}
+
+// describedBytes returns the size of the members in a description.
+func describedBytes(r kmsg.Response) (n int) {
+	classic, ok := r.(*kmsg.DescribeGroupsResponse)
+	if !ok {
+		return len(r.AppendTo(nil))
+	}
+	for _, g := range classic.Groups {
+		for i := range g.Members {
+			m := &g.Members[i]
+			n += len(m.MemberID) + len(m.ClientID) + len(m.ClientHost) + len(m.ProtocolMetadata) + len(m.MemberAssignment)
+		}
+	}
+	return n
 }
 
 // describable returns the groups that a client may describe, without repetitions. It calls denied for the others.

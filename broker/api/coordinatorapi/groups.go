@@ -31,11 +31,15 @@ type groups struct {
 	assigning, matching chan struct{}
 }
 
+// groupBytesMax lets a group's record fit into one batch.
+const groupBytesMax = 256 << 20
+
 // GroupCoordinator runs the groups of one partition.
 type GroupCoordinator = partitionCoordinator[*group.Machine]
 
-func newGroups(h *Handlers, adjust func(*group.Config)) *groups {
+func newGroups(h *Handlers, networkBytes int64, adjust func(*group.Config)) *groups {
 	cfg := groupConfigOf(h.conf)
+	cfg.BytesMax = int(min(networkBytes/3, groupBytesMax)) // a description has the members and the assignments, and leaves a third to others
 	cfg.TopicID = func(topic string) (id [16]byte) {
 		if t := h.partitions.Topic(topic); t != nil {
 			id = t.ID

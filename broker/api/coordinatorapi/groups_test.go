@@ -325,3 +325,40 @@ func TestOffsetsTopicGetsNoPartitions(t *testing.T) {
 		t.Errorf("offset %d, error code %d", offset, code)
 	}
 }
+
+func TestGroupsBeyondOneResponseAreDescribedOnASecondRequest(t *testing.T) {
+	t.Parallel()
+	a := testcluster.NewCaller(t, func(o *broker.Options) {
+		others := o.Hooks.Groups
+		o.Hooks.Groups = func(c *group.Config) {
+			if c.BytesMax = 10_000; others != nil {
+				others(c)
+			}
+		}
+	})
+	ask := kmsg.NewPtrDescribeGroupsRequest()
+	for range 3 {
+		name := a.Fresh("group")
+		member := a.Call(a.Join(name, 5)).(*kmsg.JoinGroupResponse)
+		req := a.Sync(name, member.MemberID, member.Generation, 3)
+		req.GroupAssignment[0].MemberAssignment = make([]byte, 9000)
+		if code := a.Call(req).(*kmsg.SyncGroupResponse).ErrorCode; code != 0 {
+			t.Fatalf("error code %d", code)
+		}
+		ask.Groups = append(ask.Groups, name)
+	}
+	for _, want := range []int{1, 0} {
+		groups := a.Call(ask).(*kmsg.DescribeGroupsResponse).Groups
+		ask.Groups = nil
+		for _, g := range groups {
+			if g.ErrorCode == errcode.CoordinatorLoadInProgress {
+				ask.Groups = append(ask.Groups, g.Group)
+			} else if len(g.Members) != 1 {
+				t.Errorf("error code %d and %d members", g.ErrorCode, len(g.Members))
+			}
+		}
+		if len(ask.Groups) != want {
+			t.Fatalf("%d of %d groups are left for another request, want %d", len(ask.Groups), len(groups), want)
+		}
+	}
+}

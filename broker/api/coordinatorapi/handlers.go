@@ -44,6 +44,7 @@ type Options struct {
 	Workers      *request.Workers
 	Loaders      *request.Workers    // read the logs of new coordinators
 	Repaired     []*engine.Log       // logs that may lack their newest records, and that no other replica fills up
+	NetworkBytes int64               // the memory for all requests and responses
 	AdjustGroups func(*group.Config) // if set, changes the settings of the group coordinators
 }
 
@@ -77,7 +78,7 @@ func New(o Options) *Handlers {
 		conf: o.Config, log: o.Logger, now: o.Now, view: o.View, meta: o.Meta, sources: o.Sources,
 		partitions: o.Partitions, storage: o.Storage, acls: o.Authorizer, admin: o.Admin, producerIDs: o.ProducerIDs, workers: o.Workers, loaders: o.Loaders, repaired: o.Repaired,
 	}
-	h.groups, h.txns, h.internal = newGroups(h, o.AdjustGroups), newTransactions(h), newInternalTopics(h)
+	h.groups, h.txns, h.internal = newGroups(h, o.NetworkBytes, o.AdjustGroups), newTransactions(h), newInternalTopics(h)
 	h.groups.topics.Store(raft.NewTopicView(o.Image))
 	h.router = route.New(o.NodeID, routeNode{h, peercall.New(peercall.Options{Call: h.callPeer, Go: h.workers.Await})}, h.log)
 	h.servePeers()

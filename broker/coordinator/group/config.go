@@ -30,6 +30,9 @@ type Config struct {
 	// Kafka has no such limit.
 	PendingMembersMax int
 
+	// BytesMax limits the size of a classic group's members, and that of their assignments. Single responses contain all of them.
+	BytesMax int
+
 	// TopicID returns the current id of a topic, zero if it does not exist or is unknown. It prevents that offsets of a
 	// deleted topic are used for a new one with the same name.
 	TopicID func(topic string) [16]byte
@@ -69,6 +72,7 @@ func DefaultConfig() Config {
 		OffsetsCheckInterval:  10 * time.Minute,
 		MetadataBytesMax:      4096,
 		PendingMembersMax:     10_000,
+		BytesMax:              40 << 20,
 		TopicID:               func(string) [16]byte { return [16]byte{} },
 		Mirrors:               func() Mirrors { return nil },
 		TrustsClock:           func() bool { return true },

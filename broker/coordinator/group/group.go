@@ -30,6 +30,7 @@ type group struct {
 	static   map[string]*member // by instance id
 	// offered has the number of members that support a protocol, by its name.
 	offered map[string]int
+	bytes   int // sum of memberBytes
 	joining int // members whose JoinGroup waits
 
 	pending     map[string]*timer   // assigned ids that have not joined yet (KIP-394), with their session timers
@@ -134,7 +135,12 @@ func (g *group) removePending(s *Machine, id string) {
 	}
 }
 
+// countOffered adds a member's protocols to the group's counts, or takes them out.
 func (g *group) countOffered(m *member, by int) {
+	if by > 0 {
+		m.bytes = memberBytes(m.client, m.instanceID, m.protocols)
+	}
+	g.bytes += by * m.bytes
 	for i := range m.protocols {
 		name := m.protocols[i].Name
 		if g.offered[name] += by; g.offered[name] == 0 {

@@ -77,6 +77,14 @@ func (s *Machine) JoinGroup(now time.Time, token any, rc Client, version int16, 
 		return refuse("", errcode.GroupMaxSizeReached)
 	case !g.supports(req.ProtocolType, j.protocols):
 		return refuse(req.MemberID, errcode.InconsistentGroupProtocol)
+	case !s.hasRoom(&j):
+		if m := j.joiner(); m != nil { // this also shrinks a group that comes from a broker with a higher limit
+			s.removeMember(g, m)
+			s.memberLeft(g)
+		}
+		g.removePending(s, req.MemberID)
+		s.completeJoinPhase(g)
+		return refuse("", errcode.GroupMaxSizeReached)
 	case isNew:
 		s.found(g)
 	}

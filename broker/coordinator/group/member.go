@@ -21,6 +21,7 @@ type member struct {
 	sessionTimeoutMs   int32
 	protocols          []record.Protocol // in order of preference
 	assignment         []byte
+	bytes              int // what the member counts in group.bytes
 
 	join *waiting // JoinGroup that waits for the next generation; nil if there is none
 	sync *waiting // SyncGroup that waits for the leader's assignment; nil if there is none

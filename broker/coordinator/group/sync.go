@@ -70,6 +70,11 @@ func (s *Machine) SyncGroup(now time.Time, token any, _ Client, version int16, r
 
 // assign applies the leader's assignment, which completes the generation.
 func (s *Machine) assign(g *group, req *kmsg.SyncGroupRequest) {
+	if assignmentBytes(req) > s.cfg.BytesMax {
+		s.answerSyncs(g, errcode.GroupMaxSizeReached)
+		s.prepareRebalance(g)
+		return
+	}
 	assignments := make(map[string][]byte, len(req.GroupAssignment))
 	for i := range req.GroupAssignment {
 		assignments[req.GroupAssignment[i].MemberID] = req.GroupAssignment[i].MemberAssignment
