@@ -61,15 +61,39 @@ func (a *Authorizer) Follow(conf *config.Broker, img *raft.Image) {
 	a.image = img // even if the ACLs are the same, so that the old image can be freed
 	switch {
 	case last == nil:
-		rules = acl.Compile(img.SortedACLs(), acl.Options{SuperUsers: settings.SuperUsers, AllowIfNone: settings.AllowIfNoACL})
+		all := img.SortedACLs()
+		rules = acl.Compile(all, acl.Options{SuperUsers: settings.SuperUsers, AllowIfNone: settings.AllowIfNoACL})
+		a.warnOfSubjects(all, settings.SuperUsers)
 	case last.SameACLs(img):
 		return
 	default:
-		rules = rules.With(raft.ACLChanges(last, img))
+		added, removed := raft.ACLChanges(last, img)
+		rules = rules.With(added, removed)
+		a.warnOfSubjects(added, nil)
 	}
 	a.listed.Store(rules)
 	if on {
 		a.Enforce(rules)
+	}
+}
+
+// warnOfSubjects names the principals that have a subject as openssl or keytool prints it. Kafka's protocol accepts them, and they match no client.
+func (a *Authorizer) warnOfSubjects(acls []raft.ACL, superUsers []string) {
+	var idle []string
+	seen := Seen[string]{}
+	check := func(principal string) {
+		if strings.Contains(principal, "=") && seen.Add(principal) && auth.IsMisspeltSubject(strings.TrimPrefix(principal, "User:")) {
+			idle = append(idle, principal)
+		}
+	}
+	for _, principal := range superUsers {
+		check(principal)
+	}
+	for i := range acls {
+		check(acls[i].Principal)
+	}
+	if idle != nil {
+		a.log.Warn("ACLs or super.users have subjects in a form that matches no certificate; millrace acl check SUBJECT prints the right one", "principals", logging.List(idle))
 	}
 }
 

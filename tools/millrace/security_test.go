@@ -23,12 +23,16 @@ import (
 )
 
 // authorizing starts a broker with an authorizer and returns what runs commands against it over its socket.
-func authorizing(t *testing.T) func(stdin string, args ...string) (stdout, stderr string, err error) {
+func authorizing(t *testing.T, more ...string) func(stdin string, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
 	dir := t.TempDir()
 	settings := map[string]string{"millrace.wal.bytes": "67108864", "millrace.tail.ring.bytes": "33554432"}
 	for _, name := range []string{"authorizer.class.name", "super.users"} {
 		settings[name] = server.SecureDefaults[name]
+	}
+	for _, line := range more {
+		name, value, _ := strings.Cut(line, "=")
+		settings[name] = value
 	}
 	c, err := config.New(settings)
 	if err != nil {

@@ -86,7 +86,14 @@ func moduleOf(text string, words []jaasWord) (m LoginModule, err error) {
 		return m, fmt.Errorf("the word at character %d is no control flag: write required after the module's class", position(text, flag.at))
 	}
 	m = LoginModule{Class: module.text, Options: map[string]string{}}
+	var hidden jaasWord // the last option that looks like a comment
 	for len(rest) > 0 && !rest[0].is(';') {
+		// Kafka 4 takes such a word for an unknown option. The lines of a setting are joined, so nothing says which users were meant too.
+		if hidden.text != "" && strings.HasPrefix(rest[0].text, "user_") {
+			return m, hidden.noComment(fmt.Sprint("at character ", position(text, hidden.at)))
+		} else if rest[0].looksLikeComment() {
+			hidden = rest[0]
+		}
 		if len(rest) < 3 || !rest[1].is('=') || rest[2].sign {
 			return m, fmt.Errorf(`the option at character %d has no value: write OPTION="VALUE", with a backslash before each quote in the value`, position(text, rest[0].at))
 		}
@@ -135,6 +142,15 @@ type jaasWord struct {
 }
 
 func (w jaasWord) is(sign byte) bool { return w.sign && w.text[0] == sign }
+
+// looksLikeComment reports whether a word begins like a comment in a properties file.
+func (w jaasWord) looksLikeComment() bool {
+	return !w.quoted && (w.text[0] == '#' || w.text[0] == '!')
+}
+
+func (w jaasWord) noComment(place string) error {
+	return fmt.Errorf("the %c %s begins no comment, so what follows it would stay in force: delete the text that is not wanted, or put it between /* and */", w.text[0], place)
+}
 
 func (w jaasWord) isControlFlag() bool {
 	return slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, strings.ToLower(w.text))

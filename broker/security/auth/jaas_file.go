@@ -18,9 +18,12 @@ func ParseLoginFile(text string) (LoginFile, error) {
 	var file LoginFile
 	var err error
 	p.words, err = jaasWords(p.text, "=;{}", p.place)
-	for _, w := range p.words {
+	for i, w := range p.words {
 		if err := textfile.Check(w.text); err != nil {
 			return nil, fmt.Errorf("%s: %w", p.place(w.at), err)
+		}
+		if isValue := i > 0 && p.words[i-1].is('='); !isValue && w.looksLikeComment() { // Java refuses it too
+			return nil, w.noComment(p.place(w.at))
 		}
 	}
 	warning := lookalike(p.text, p.words)

@@ -26,9 +26,9 @@ type localRule struct {
 	components int            // of the principals to which the rule applies; unused for DEFAULT
 	format     []replacement  // group 1 is the realm, and the following groups are the components
 	match      *regexp.Regexp // anchored; nil matches everything
-	from       *regexp.Regexp // nil if the rule replaces nothing
+	from       *javaPattern   // nil if the rule replaces nothing
 	to         []replacement
-	times      int // how many matches of from are replaced; negative for all
+	all        bool // all matches of from are replaced, not only the first
 	fold       func(string) string
 }
 
@@ -55,7 +55,7 @@ func ParseLocalRules(list []string) (LocalRules, error) {
 }
 
 func parseLocalRule(text string) (r localRule, err error) {
-	r = localRule{text: text, times: 1, fold: sameCase}
+	r = localRule{text: text, fold: sameCase}
 	if text == defaultRule {
 		return r, nil
 	}
@@ -76,17 +76,15 @@ func parseLocalRule(text string) (r localRule, err error) {
 		}
 	}
 	if replaces {
-		if r.from, err = regexp.Compile(from); err != nil {
+		if r.from, err = compileJava(from); err != nil {
 			return r, fmt.Errorf("%w (Java's look-ahead, look-behind and back references are not supported)", err)
 		}
-		r.to = parseReplacement(to, r.from)
+		r.to = parseReplacement(to, r.from.Regexp)
 		if err := checkGroups(to, r.to); err != nil {
 			return r, err
 		}
 	}
-	if all {
-		r.times = -1
-	}
+	r.all = all
 	switch letterCase {
 	case "L":
 		r.fold = toLower
@@ -167,7 +165,7 @@ func (r *localRule) apply(parameters []string, defaultRealm string) (name string
 		return "", false
 	}
 	if r.from != nil {
-		name = replace(name, r.from, r.to, r.times)
+		name = r.from.replace(name, r.to, r.all)
 	}
 	return name, true
 }

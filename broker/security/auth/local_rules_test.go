@@ -36,13 +36,15 @@ func TestLocalRules(t *testing.T) {
 
 func TestJAASFileErrorsGiveLinesAndNoText(t *testing.T) {
 	for text, want := range map[string]string{
-		"A {\n a.B required x=\"horse\"\n};":     "in line 3: expected OPTION",
-		"A {\n a.B required x=\"horse;\n};":      "the quoted text in line 2",
-		"A { a.B required x=horse; }":            "at the end of the file: expected a semicolon",
-		"a.B required x=horse;":                  "in line 1: expected a section",
-		"A { a.B required x=“correct horse”; };": "typographic quote",
-		"A {};\nA {};":                           "in line 2 has the name of an earlier one",
-		"\xff\xfeA\x00":                          "at the end of the file: expected a section",
+		"A {\n a.B required x=\"horse\"\n};":                    "in line 3: expected OPTION",
+		"A {\n a.B required x=\"horse;\n};":                     "the quoted text in line 2",
+		"A { a.B required x=horse; }":                           "at the end of the file: expected a semicolon",
+		"a.B required x=horse;":                                 "in line 1: expected a section",
+		"A { a.B required x=“correct horse”; };":                "typographic quote",
+		"A { a.B required\n#user_a=\"horse\" user_b=\"y\";\n};": "the # in line 2 begins no comment",
+		"A {\n#a.B required x=horse;\n};":                       "the # in line 2 begins no comment",
+		"A {};\nA {};":                                          "in line 2 has the name of an earlier one",
+		"\xff\xfeA\x00":                                         "at the end of the file: expected a section",
 	} {
 		if _, err := ParseLoginFile(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "horse") {
 			t.Errorf("%s: %v, want %s", text, err, want)

@@ -12,9 +12,10 @@ type Mapping struct{ rules []mappingRule }
 
 // mappingRule is one rule. If whole is nil it is DEFAULT, which returns the subject unchanged.
 type mappingRule struct {
-	whole, any *regexp.Regexp // pattern anchored to the whole subject, and the same one unanchored
-	with       []replacement
-	fold       func(string) string
+	whole *regexp.Regexp // the pattern, anchored to the whole subject
+	any   *javaPattern
+	with  []replacement
+	fold  func(string) string
 }
 
 // replacement is a literal text or, if group is above 0, the text that group-1 of the pattern has matched.
@@ -77,7 +78,7 @@ func cutSlash(s string) (before, after string, ok bool) {
 }
 
 func newMappingRule(pattern, with string) (mappingRule, error) {
-	part, err := regexp.Compile(pattern)
+	part, err := compileJava(pattern)
 	if err != nil {
 		return mappingRule{}, fmt.Errorf("invalid rule: pattern %s: %w (Java's look-ahead, look-behind and back references are not supported)", pattern, err)
 	}
@@ -85,7 +86,7 @@ func newMappingRule(pattern, with string) (mappingRule, error) {
 	if err != nil {
 		return mappingRule{}, fmt.Errorf("invalid rule: pattern %s: %w", pattern, err)
 	}
-	return mappingRule{whole: whole, any: part, with: parseReplacement(with, part), fold: sameCase}, nil
+	return mappingRule{whole: whole, any: part, with: parseReplacement(with, part.Regexp), fold: sameCase}, nil
 }
 
 // parseReplacement parses a replacement, in which $1 and ${name} are groups and a backslash quotes the next character. As in
@@ -129,29 +130,10 @@ func (m *Mapping) Name(subject string) (string, error) {
 		case r.whole == nil:
 			return subject, nil
 		case r.whole.MatchString(subject):
-			return r.fold(replace(subject, r.any, r.with, -1)), nil
+			return r.fold(r.any.replace(subject, r.with, true)), nil
 		}
 	}
 	return "", fmt.Errorf("no rule of ssl.principal.mapping.rules applies to %s", subject)
-}
-
-// replace replaces the first n matches of a pattern, or all of them if n is negative.
-func replace(text string, pattern *regexp.Regexp, with []replacement, n int) string {
-	var b strings.Builder
-	at := 0
-	for _, found := range pattern.FindAllStringSubmatchIndex(text, n) {
-		b.WriteString(text[at:found[0]])
-		for _, w := range with {
-			if g := w.group - 1; g < 0 {
-				b.WriteString(w.text)
-			} else if found[2*g] >= 0 {
-				b.WriteString(text[found[2*g]:found[2*g+1]])
-			}
-		}
-		at = found[1]
-	}
-	b.WriteString(text[at:])
-	return b.String()
 }
 
 func sameCase(s string) string { return s }

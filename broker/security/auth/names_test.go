@@ -46,6 +46,14 @@ func TestMappingRules(t *testing.T) {
 		{rules, "cn=duke,o=x", "DUKE"},
 		{rules, "OU=JavaSoft,O=Sun,C=US", "OU=JavaSoft,O=Sun,C=US"},
 		{"DEFAULT", "CN=a", "CN=a"},
+		// Java also replaces an empty match after another one.
+		{"RULE:.*/svc/", "CN=baa", "svcsvc"},
+		{"RULE:^.*$/svc/", "CN=baa", "svc"},
+		{"RULE:(.*)/$0@x/", "CN=bä", "CN=bä@x@x"},
+		{"RULE:(.*)$/u$1/", "CN=baa", "uCN=baau"},
+		{"RULE:^(.*)/u$1/", "CN=baa", "uCN=baa"},
+		{"RULE:CN=(.*)|$/$1!/", "CN=baa", "baa!!"},
+		{"RULE:.*?/-/", "CN=b", "-C-N-=-b-"},
 		{"RULE:CN=(.*)/$1/L", "CN=Adm\u0130n", "admi\u0307n"},
 		{`RULE:CN=(?<name>\w+),O=(?<org>\w+)/${name}@${org}.${none}/`, "CN=a,O=b", "a@b.${none}"},
 		{`RULE:CN=(\w+)/$1$12$9\$1\/x/`, "CN=a", "aa2$9$1/x"},
@@ -77,6 +85,7 @@ func TestUsersOfJAASTexts(t *testing.T) {
 	for text, want := range map[string]map[string]string{
 		`org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="x" user_admin="x" user_alice="a;b=c";`: {"admin": "x", "alice": "a;b=c"},
 		"org.apache.kafka.common.security.plain.PlainLoginModule\n  required // the users\n user_a='b\\\"\\061' /* none */ user_c=d ;":      {"a": `b"1`, "c": "d"},
+		`org.apache.kafka.common.security.plain.PlainLoginModule required user_a=#x "user_#b"="#y" user_c=z #user_d="x";`:                   {"a": "#x", "#b": "#y", "c": "z"},
 		`org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" user_b="x";`:                                     {},
 	} {
 		if got, err := ParseLoginModule(text); err != nil || !maps.Equal(got.Users(), want) || got.Warning != "" {
@@ -104,6 +113,8 @@ func TestJAASErrorsGivePositionsAndNoText(t *testing.T) {
 		`a.B required user_a=correct horse;`:                        "the option at character 29 has no value",
 		`a.B required user_a="correct"horse"";`:                     "the option at character 30 has no value",
 		`a.B required user_a=correct;horse;`:                        "after the semicolon at character 28",
+		`a.B required #user_a="correct" user_b="horse";`:            "the # at character 14 begins no comment",
+		`a.B required x=y !user_a="correct" z=y user_b="horse";`:    "the ! at character 18 begins no comment",
 		`correct horse battery`:                                     "the word at character 9 is no control flag",
 		`KafkaServer { a.B required user_a="correct horse"; };`:     "between its braces",
 		`a.B required user_a="correct" user_b="horse" /* the users`: "the comment at character 46",

@@ -16,6 +16,11 @@ func Subject(cert *x509.Certificate) (string, error) {
 	if _, err := asn1.Unmarshal(cert.RawSubject, &elements); err != nil {
 		return "", err
 	}
+	return subjectText(elements), nil
+}
+
+// subjectText formats the elements of a name, which are in the certificate's order.
+func subjectText(elements []relativeNameSET) string {
 	names := make([]string, 0, len(elements))
 	for _, e := range elements {
 		parts := make([]string, 0, len(e))
@@ -25,7 +30,7 @@ func Subject(cert *x509.Certificate) (string, error) {
 		names = append(names, strings.Join(parts, "+"))
 	}
 	slices.Reverse(names)
-	return strings.Join(names, ","), nil
+	return strings.Join(names, ",")
 }
 
 // relativeNameSET is an element of a name. The suffix SET makes package asn1 decode it as a SET.

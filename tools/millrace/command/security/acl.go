@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/security/auth"
 	"millrace/raft"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/command/connect"
@@ -23,7 +24,8 @@ func NewACLCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "acl", GroupID: cli.GroupSecurity, Short: "Create, list, delete and check ACLs", RunE: cli.NeedSubcommand,
 		Long: `Manage ACLs. With an authorizer (--secure) a user may do only what an ACL allows, and a deny ACL overrides every allow ACL.
-A user is a SASL user name (alice), the subject of a certificate (CN=alice), or * for all users.
+A user is a SASL user name (alice), the subject of a certificate (CN=alice,O=Shop), or * for all users. A subject may be written as
+openssl or keytool prints it, and the command applies the broker's ssl.principal.mapping.rules to it.
 
 A resource name that ends with a star is a prefix: --consume 'logs-*'. A star alone matches every name.
 
@@ -35,7 +37,8 @@ On a broker's machine these commands need no authentication, like millrace user.
 }
 
 func newACLChange(o *connect.OperatorClient, allow bool) *cobra.Command {
-	s := new(ruleSelection)
+	s, covers := new(ruleSelection), likeliest
+	var users *userNames
 	cmd := &cobra.Command{
 		Use: "allow USER", Short: "Create ACLs that allow operations", Args: cli.Exactly(1),
 		Example: `  millrace acl allow alice --produce orders
@@ -50,6 +53,7 @@ func newACLChange(o *connect.OperatorClient, allow bool) *cobra.Command {
 				return cli.Usagef("no operation is given: write --produce TOPIC, --consume TOPIC --group GROUP, or --topic, --group, --transactional-id or --cluster with --operation")
 			}
 			return o.Request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
+				rules := forUsers(rules, users.of(ctx, r, args[0]))
 				if err := createRules(ctx, r, rules); err != nil {
 					return err
 				}
@@ -62,9 +66,22 @@ func newACLChange(o *connect.OperatorClient, allow bool) *cobra.Command {
 	if !allow {
 		cmd.Use, cmd.Short = "deny USER", "Create ACLs that deny operations, whatever other ACLs allow"
 		cmd.Example = "  millrace acl deny CN=lost-laptop --all\n  millrace acl deny alice --topic payments"
+		covers = everyReading
 	}
 	s.register(cmd, !allow)
+	users = newUserNames(cmd, covers)
 	return cmd
+}
+
+// forUsers returns the rules once for each name.
+func forUsers(rules []raft.ACL, names []string) (all []raft.ACL) {
+	for _, name := range names {
+		for _, a := range rules {
+			a.Principal = "User:" + name
+			all = append(all, a)
+		}
+	}
+	return all
 }
 
 // namedTopics returns the topics that ACLs name one by one, and not by a prefix or the wildcard.
@@ -81,6 +98,7 @@ func namedTopics(rules []raft.ACL) (topics []string) {
 
 func newACLList(o *connect.OperatorClient) *cobra.Command {
 	var asJSON bool
+	var users *userNames
 	cmd := &cobra.Command{
 		Use: "list [USER]", Aliases: []string{"ls"}, Short: "List all ACLs, or those of a user", Args: cli.AtMost(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -90,21 +108,40 @@ func newACLList(o *connect.OperatorClient) *cobra.Command {
 					return err
 				}
 				if len(args) == 1 {
-					rules = slices.DeleteFunc(rules, func(a raft.ACL) bool { return a.Principal != principal(args[0]) })
+					names := users.of(ctx, r, args[0])
+					rules = slices.DeleteFunc(rules, func(a raft.ACL) bool {
+						name, isUser := strings.CutPrefix(a.Principal, "User:")
+						return !isUser || !slices.Contains(names, name)
+					})
 					if len(rules) == 0 {
 						noteUnknownUser(ctx, r, cmd.ErrOrStderr(), args[0])
 					}
 				}
+				noteMisspeltSubjects(cmd.ErrOrStderr(), rules)
 				return writeRules(cmd.OutOrStdout(), rules, asJSON)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	users = newUserNames(cmd, everyAndText)
 	return cmd
+}
+
+// noteMisspeltSubjects names the users of ACLs that other tools have stored as openssl or keytool prints a subject.
+func noteMisspeltSubjects(w io.Writer, rules []raft.ACL) {
+	seen := map[string]bool{}
+	for _, a := range rules {
+		if name := strings.TrimPrefix(a.Principal, "User:"); !seen[name] {
+			if seen[name] = true; auth.IsMisspeltSubject(name) {
+				cli.Notef(w, "the ACLs of %s match no certificate: create them again with millrace acl, and delete these with --literal", cli.Quoted(name))
+			}
+		}
+	}
 }
 
 func newACLDelete(o *connect.OperatorClient) *cobra.Command {
 	s := new(ruleSelection)
+	var users *userNames
 	cmd := &cobra.Command{
 		Use: "delete USER", Aliases: []string{"rm"}, Short: "Delete ACLs of a user", Args: cli.Exactly(1),
 		Long: `Delete allow and deny ACLs of a user. The flags of millrace acl allow select them, and --all selects every ACL of the user.
@@ -115,7 +152,14 @@ The command prints the deleted ACLs.`,
 				return err
 			}
 			return o.Request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
-				deleted, err := deleteRules(ctx, r, filters)
+				var all []kmsg.DeleteACLsRequestFilter
+				for _, name := range users.of(ctx, r, args[0]) {
+					for _, f := range filters {
+						f.Principal = new("User:" + name)
+						all = append(all, f)
+					}
+				}
+				deleted, err := deleteRules(ctx, r, all)
 				if len(deleted) == 0 {
 					return cmp.Or(err, errors.New("no ACL matches: millrace acl list shows all ACLs"))
 				}
@@ -124,6 +168,7 @@ The command prints the deleted ACLs.`,
 		},
 	}
 	s.register(cmd, true)
+	users = newUserNames(cmd, everyAndText)
 	return cmd
 }
 

@@ -3,6 +3,7 @@ package security
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 func newACLCheck(o *connect.OperatorClient) *cobra.Command {
 	s := new(ruleSelection)
 	var asJSON bool
+	var users *userNames
 	cmd := &cobra.Command{
 		Use: "check USER", Short: "Show a user's permissions and the ACLs that decide them", Args: cli.Exactly(1),
 		Long: `Show a user's permissions and the ACLs that decide them. Without flags the command covers every resource that an ACL of the user
@@ -30,67 +32,82 @@ apply only with --host.`,
 			if err != nil {
 				return err
 			}
-			user := acl.Client{Principal: principal(args[0])}
+			var addr netip.Addr
 			if len(s.hosts) > 1 {
 				return cli.Usagef("--host takes a single address here")
 			} else if len(s.hosts) == 1 {
-				user.Addr, _ = netip.ParseAddr(s.hosts[0]) // the star stands for no address
+				addr, _ = netip.ParseAddr(s.hosts[0]) // the star stands for no address
 			}
 			return o.Request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
 				list, err := describeRules(ctx, r)
 				if err != nil {
 					return err
 				}
-				options, err := authorizerOptions(ctx, r)
+				options, err := authorizerOptions(ctx, r, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}
 				rules := acl.Compile(list, options)
-				if !rules.IsSuper(user.Principal) && !slices.ContainsFunc(list, func(a raft.ACL) bool { return a.Principal == user.Principal }) {
-					noteUnknownUser(ctx, r, cmd.ErrOrStderr(), args[0])
+				var clients []acl.Client
+				for _, name := range users.of(ctx, r, args[0]) {
+					user := acl.Client{Principal: "User:" + name, Addr: addr.Unmap()}
+					switch clients = append(clients, user); {
+					case rules.IsSuper(user.Principal) && len(asked) == 0:
+						cli.Linef(cmd.ErrOrStderr(), "%s is a super user (super.users) and may do everything", name)
+					case !rules.IsSuper(user.Principal) && !slices.ContainsFunc(list, func(a raft.ACL) bool { return a.Principal == user.Principal }):
+						noteUnknownUser(ctx, r, cmd.ErrOrStderr(), args[0])
+					}
 				}
 				if len(asked) > 0 {
-					return answerCheck(cmd, rules, user, asked, asJSON)
+					return answerCheck(cmd, rules, clients, asked, asJSON)
 				}
-				if rules.IsSuper(user.Principal) {
-					cli.Linef(cmd.ErrOrStderr(), "%s is a super user (super.users) and may do everything", args[0])
+				t := cli.NewTable("ON", "NAME", "MAY", "BECAUSE")
+				for _, user := range clients {
+					addOverview(t, list, rules, user)
 				}
-				return overview(list, rules, user).Write(cmd.OutOrStdout(), asJSON)
+				return t.Write(cmd.OutOrStdout(), asJSON)
 			})
 		},
 	}
 	s.register(cmd, false)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	users = newUserNames(cmd, likeliest)
 	return cmd
 }
 
-// answerCheck prints a line for each thing that was asked about.
-func answerCheck(cmd *cobra.Command, rules *acl.Rules, user acl.Client, asked []raft.ACL, asJSON bool) error {
+// answerCheck prints a line for each thing that was asked about. A certificate is several clients if listeners have different mapping rules.
+func answerCheck(cmd *cobra.Command, rules *acl.Rules, clients []acl.Client, asked []raft.ACL, asJSON bool) error {
 	t := cli.NewTable("OPERATION", "ON", "NAME", "ANSWER")
 	refused := 0
-	for _, a := range asked {
-		d := rules.Explain(user, kmsg.ACLOperation(a.Operation), kmsg.ACLResourceType(a.ResourceType), a.Name)
-		if !d.Allowed {
-			refused++
+	for _, user := range clients {
+		for _, a := range asked {
+			d := rules.Explain(user, kmsg.ACLOperation(a.Operation), kmsg.ACLResourceType(a.ResourceType), a.Name)
+			if !d.Allowed {
+				refused++
+			}
+			answer := d.String()
+			if len(clients) > 1 {
+				answer += " (as " + user.Principal + ")"
+			}
+			t.Row(strings.ToLower(kmsg.ACLOperation(a.Operation).String()), strings.ToLower(kmsg.ACLResourceType(a.ResourceType).String()), a.Name, answer)
 		}
-		t.Row(strings.ToLower(kmsg.ACLOperation(a.Operation).String()), strings.ToLower(kmsg.ACLResourceType(a.ResourceType).String()), a.Name, d.String())
 	}
 	if err := t.Write(cmd.OutOrStdout(), asJSON); err != nil {
 		return err
 	}
 	if refused > 0 {
-		return fmt.Errorf("%d of %d operations are denied", refused, len(asked))
+		return fmt.Errorf("%d of %d operations are denied", refused, len(asked)*len(clients))
 	}
 	return nil
 }
 
-// overview has a row for every rule that decides something for the user, with what follows from it.
-func overview(list []raft.ACL, rules *acl.Rules, user acl.Client) *cli.Table {
+// addOverview adds a row for every rule that decides something for the user, with what follows from it.
+func addOverview(t *cli.Table, list []raft.ACL, rules *acl.Rules, user acl.Client) {
 	type place struct {
 		kind, pattern int8
 		name          string
 	}
-	t, seen := cli.NewTable("ON", "NAME", "MAY", "BECAUSE"), map[place]bool{}
+	seen := map[place]bool{}
 	for _, a := range list {
 		at := place{a.ResourceType, a.Pattern, a.Name}
 		if seen[at] || a.Principal != user.Principal && a.Principal != "User:*" {
@@ -125,17 +142,17 @@ func overview(list []raft.ACL, rules *acl.Rules, user acl.Client) *cli.Table {
 			t.Row(strings.ToLower(kmsg.ACLResourceType(a.ResourceType).String()), name, strings.Join(operations[reason], ", "), reason)
 		}
 	}
-	return t
 }
 
 // authorizerOptions asks a broker for the settings that rules do not show.
-func authorizerOptions(ctx context.Context, r kmsg.Requestor) (o acl.Options, err error) {
-	const superUsers, allowIfNone = "super.users", "allow.everyone.if.no.acl.found"
-	settings, err := connect.BrokerSettings(ctx, r, superUsers, allowIfNone)
+func authorizerOptions(ctx context.Context, r kmsg.Requestor, notes io.Writer) (o acl.Options, err error) {
+	const authorizer, allowIfNone = "authorizer.class.name", "allow.everyone.if.no.acl.found"
+	settings, err := connect.BrokerSettings(ctx, r, "super.users", allowIfNone, authorizer)
 	if err != nil {
 		return o, err
 	}
-	o.SuperUsers = slices.DeleteFunc(strings.Split(settings[superUsers], ";"), func(s string) bool { return s == "" })
-	o.AllowIfNone = settings[allowIfNone] == "true"
-	return o, nil
+	if settings[authorizer] == "" {
+		cli.Notef(notes, "the broker has no authorizer, and allows everything: the answers hold once it runs with --secure or %s", authorizer)
+	}
+	return acl.Options{SuperUsers: superUsersOf(settings), AllowIfNone: settings[allowIfNone] == "true"}, nil
 }

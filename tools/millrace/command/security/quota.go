@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,21 +36,37 @@ enforces a quota separately. It sends a throttle time to a client that exceeds i
 type quotaEntity struct {
 	names    [3]string
 	defaults [3]bool
+	users    *userNames
 }
 
 // quotaTypes are the types of an entity's parts, in the order of the flags.
 var quotaTypes = [3]struct{ name, one, what string }{
-	{quota.TypeUser, "user", "user principal; unauthenticated clients are ANONYMOUS"},
+	{quota.TypeUser, "user", "user name, or subject of a certificate; unauthenticated clients are ANONYMOUS"},
 	{quota.TypeClientID, "client id", "client id, which clients choose themselves (client.id)"},
 	{quota.TypeIP, "address", "IP address that clients connect from"},
 }
 
-func (e *quotaEntity) register(cmd *cobra.Command) {
+func (e *quotaEntity) register(cmd *cobra.Command, covers coverage) {
 	for i, t := range quotaTypes {
 		cmd.Flags().StringVar(&e.names[i], t.name, "", t.what)
 		cmd.Flags().BoolVar(&e.defaults[i], "default-"+t.name, false, "each "+t.one+" that has no quota of its own")
 		cmd.MarkFlagsMutuallyExclusive(t.name, "default-"+t.name)
 	}
+	e.users = newUserNames(cmd, covers)
+}
+
+// atBroker returns the entity once for each name that the broker has for its user.
+func (e *quotaEntity) atBroker(ctx context.Context, r kmsg.Requestor) (all []*quotaEntity) {
+	names := e.users.of(ctx, r, e.user())
+	if strings.HasPrefix(e.user(), "User:") && (e.users.covers == everyAndText || names[0] == "") {
+		names = append(slices.DeleteFunc(names, func(name string) bool { return name == "" }), e.user()) // other tools store the prefix with the name
+	}
+	for _, name := range names {
+		named := *e
+		named.names[0] = name
+		all = append(all, &named)
+	}
+	return all
 }
 
 // user returns the name of the entity's user; it is empty if there is none, and for the default.
@@ -156,7 +173,7 @@ func newQuotaSet() *cobra.Command {
   millrace quota set --user alice --produce none`,
 	}
 	o := new(connect.OperatorClient).Register(cmd)
-	e.register(cmd)
+	e.register(cmd, likeliest)
 	for i, f := range quotaFlags {
 		limits[i].kind = quota.Kind(i)
 		cmd.Flags().Var(&limits[i], f.name, f.what+"; none: no limit")
@@ -179,11 +196,13 @@ func newQuotaSet() *cobra.Command {
 			return cli.Usagef("no limit is given: write --produce, --consume, --request-time, --mutations, or --connections for an ip")
 		}
 		return o.Request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
-			if err := alterQuota(ctx, r, &e, ops); err != nil {
-				return err
+			for _, named := range e.atBroker(ctx, r) {
+				if err := alterQuota(ctx, r, named, ops); err != nil {
+					return err
+				}
+				cli.Linef(cmd.OutOrStdout(), "%v: %s", named, strings.Join(said, ", "))
 			}
 			noteUnknownUser(ctx, r, cmd.ErrOrStderr(), e.user())
-			cli.Linef(cmd.OutOrStdout(), "%v: %s", &e, strings.Join(said, ", "))
 			return nil
 		})
 	}
@@ -234,35 +253,43 @@ func newQuotaDelete() *cobra.Command {
 		Example: "  millrace quota delete --user alice\n  millrace quota delete --default-user",
 	}
 	o := new(connect.OperatorClient).Register(cmd)
-	e.register(cmd)
+	e.register(cmd, everyAndText)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := e.check(); err != nil {
 			return err
 		}
 		return o.Request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
-			found, err := describeQuotas(ctx, r, e.filter(true))
-			if err != nil {
-				return err
-			}
-			var ops []kmsg.AlterClientQuotasRequestEntryOp
-			for _, q := range found {
-				for _, v := range q.Values {
-					op := kmsg.NewAlterClientQuotasRequestEntryOp()
-					op.Key, op.Remove = v.Key, true
-					ops = append(ops, op)
+			none := fmt.Errorf("%v has no quota", &e)
+			for _, named := range e.atBroker(ctx, r) {
+				switch deleted, err := deleteQuotas(ctx, r, named); {
+				case err != nil:
+					return err
+				case deleted:
+					none = nil
+					cli.Linef(cmd.OutOrStdout(), "deleted the quotas of %v", named)
 				}
 			}
-			if len(ops) == 0 {
-				return fmt.Errorf("%v has no quota", &e)
-			}
-			if err := alterQuota(ctx, r, &e, ops); err != nil {
-				return err
-			}
-			cli.Linef(cmd.OutOrStdout(), "deleted the quotas of %v", &e)
-			return nil
+			return none
 		})
 	}
 	return cmd
+}
+
+// deleteQuotas deletes all quotas of an entity, and reports whether it had any.
+func deleteQuotas(ctx context.Context, r kmsg.Requestor, e *quotaEntity) (bool, error) {
+	found, err := describeQuotas(ctx, r, e.filter(true))
+	var ops []kmsg.AlterClientQuotasRequestEntryOp
+	for _, q := range found {
+		for _, v := range q.Values {
+			op := kmsg.NewAlterClientQuotasRequestEntryOp()
+			op.Key, op.Remove = v.Key, true
+			ops = append(ops, op)
+		}
+	}
+	if err != nil || len(ops) == 0 {
+		return false, err
+	}
+	return true, alterQuota(ctx, r, e, ops)
 }
 
 func newQuotaList() *cobra.Command {
@@ -270,13 +297,17 @@ func newQuotaList() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List all quotas, or those of a user, client id or IP address", Args: cli.NoArgs}
 	o := new(connect.OperatorClient).Register(cmd)
-	e.register(cmd)
+	e.register(cmd, everyAndText)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return o.Request(cmd.Context(), func(ctx context.Context, r kmsg.Requestor) error {
-			found, err := describeQuotas(ctx, r, e.filter(false))
-			if err != nil {
-				return err
+			var found []kmsg.DescribeClientQuotasResponseEntry
+			for _, named := range e.atBroker(ctx, r) {
+				some, err := describeQuotas(ctx, r, named.filter(false))
+				if err != nil {
+					return err
+				}
+				found = append(found, some...)
 			}
 			columns := []string{"USER", "CLIENT-ID", "IP"}
 			for _, f := range quotaFlags {

@@ -255,7 +255,7 @@ Kafka's protocol has no such request, so run this command on the machine of any 
 // right: certificates, tokens and JAAS settings name users, too.
 func noteUnknownUser(ctx context.Context, r kmsg.Requestor, w io.Writer, user string) {
 	name := strings.TrimPrefix(user, "User:")
-	if name == "" || name == "*" || name == clientconfig.Anonymous || strings.Contains(name, "=") { // the last is the subject of a certificate
+	if _, isSubject := auth.ReadSubject(name); isSubject || name == "" || name == "*" || name == clientconfig.Anonymous {
 		return
 	}
 	if !permitted.OnCluster(ctx, r, kmsg.ACLOperationDescribe) {
