@@ -183,7 +183,8 @@ func (m *Image) needsReplicas(p *Partition, removed []int32) bool {
 		m.Level >= RecoveryLevel && p.Leader == NoLeader && slices.ContainsFunc(removed, p.Eligible)
 }
 
-// Removed reports whether an operator has removed a node from the cluster, or has recovered the cluster without it.
+// Removed reports whether an operator has removed a node that still has replicas, which also marks it as draining. A node that has only
+// lost its vote, also in a recovery of the cluster, may return with its partitions.
 func (m *Image) Removed(node int32) (removed bool) {
 	for _, r := range m.Replicas {
 		if r.NodeID == node && !r.Removed {
@@ -191,5 +192,5 @@ func (m *Image) Removed(node int32) (removed bool) {
 		}
 		removed = removed || r.NodeID == node
 	}
-	return removed && !m.VoteMoved(node)
+	return removed && m.Brokers[node].Draining
 }

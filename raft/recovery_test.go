@@ -96,3 +96,17 @@ func TestRecoveryKeepsEveryReplica(t *testing.T) {
 		}
 	}
 }
+
+// TestOnlyAnOperatorsRemovalGivesANodeUp: after a recovery of the cluster, the other survivors rejoin with their partitions.
+func TestOnlyAnOperatorsRemovalGivesANodeUp(t *testing.T) {
+	w := crashed(t)
+	w.ok(RecoverCluster{ReplicaID: 3})
+	if w.m.Removed(1) {
+		t.Error("a recovery of the cluster gives node 1 up")
+	}
+	w.ok(DrainBroker{ID: 1, Drain: true})
+	w.ok(DrainBroker{ID: 2, Drain: true})
+	if !w.m.Removed(1) || w.m.Removed(2) {
+		t.Errorf("node 1 is removed: %t, and node 2, which is only drained: %t", w.m.Removed(1), w.m.Removed(2))
+	}
+}

@@ -174,6 +174,9 @@ func mayElectUncleanly(img *raft.Image, p *raft.Partition) (bool, error) {
 	switch {
 	case p.Leader != raft.NoLeader:
 		return false, request.Errorf(errcode.ElectionNotNeeded, "Leader election not needed for topic partition.")
+	case p.Recovery != nil && p.Recovery.Wait != raft.WaitForWitness:
+		return false, request.Errorf(errcode.EligibleLeadersNotAvailable,
+			"The partition still waits for the nodes %v, because a running replica has not described its log in time: try again.", p.Recovery.Awaited)
 	case p.Recovery != nil:
 		return false, request.Errorf(errcode.EligibleLeadersNotAvailable,
 			"The partition is recovering, and waits for the nodes %v. That wait loses nothing, and ends by itself within a minute.", p.Recovery.Awaited)

@@ -31,7 +31,7 @@ type Operator struct {
 	// askHealth returns the health of the nodes that answer.
 	askHealth func(ctx context.Context, nodes []int32) map[int32]health
 	// endWaits is node.endWaits.
-	endWaits func(ctx context.Context, places []LogPlace, u recovery.Urgency, dryRun bool) []recovery.Outcome
+	endWaits func(ctx context.Context, places []LogPlace, u recovery.Urgency, dryRun bool) ([]recovery.Outcome, int)
 }
 
 func (n *node) operator(alone error, heard func(int32) (time.Duration, bool)) *Operator {

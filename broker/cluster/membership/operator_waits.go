@@ -16,15 +16,22 @@ type EndedWait struct {
 	Without []int32 `json:"without"`
 }
 
+// EndedWaits is the result of EndCachingWaits.
+type EndedWaits struct {
+	Ended []EndedWait `json:"ended"`
+	// Undecided counts the partitions that may still wait, because a running node has not responded in time or the metadata has changed.
+	Undecided int `json:"undecided"`
+}
+
 // EndCachingWaits lets all partitions go on that wait for a node because it may have cached records which the other replicas have lost.
-// It returns them. With dryRun it changes nothing.
-func (o *Operator) EndCachingWaits(ctx context.Context, dryRun bool) ([]EndedWait, error) {
+// With dryRun it changes nothing.
+func (o *Operator) EndCachingWaits(ctx context.Context, dryRun bool) (EndedWaits, error) {
 	if o.alone != nil {
-		return nil, o.alone
+		return EndedWaits{}, o.alone
 	}
 	img, err := o.meta.Latest(ctx)
 	if err != nil {
-		return nil, err
+		return EndedWaits{}, err
 	}
 	var places []LogPlace
 	for _, t := range img.SortedTopics() {
@@ -32,9 +39,10 @@ func (o *Operator) EndCachingWaits(ctx context.Context, dryRun bool) ([]EndedWai
 			places = append(places, LogPlace{t.ID, int32(i)})
 		}
 	}
-	ended := []EndedWait{}
-	for _, v := range o.endWaits(ctx, places, recovery.CommandedForCaching, dryRun) {
-		ended = append(ended, EndedWait{v.Topic, v.Partition, v.Broker, v.End, v.Nodes})
+	out, undecided := o.endWaits(ctx, places, recovery.CommandedForCaching, dryRun)
+	result := EndedWaits{Undecided: undecided}
+	for _, v := range out {
+		result.Ended = append(result.Ended, EndedWait{v.Topic, v.Partition, v.Broker, v.End, v.Nodes})
 	}
-	return ended, ctx.Err()
+	return result, nil
 }

@@ -170,7 +170,8 @@ func (n *node) chooseForController(ctx context.Context, list []raft.Election) (a
 
 // EndWaits implements Member.
 func (n *node) EndWaits(ctx context.Context, places []LogPlace) (ended []LogPlace) {
-	for _, o := range n.endWaits(ctx, places, recovery.Commanded, false) {
+	out, _ := n.endWaits(ctx, places, recovery.Commanded, false)
+	for _, o := range out {
 		ended = append(ended, LogPlace{o.TopicID, o.Partition})
 	}
 	return ended
@@ -178,7 +179,7 @@ func (n *node) EndWaits(ctx context.Context, places []LogPlace) (ended []LogPlac
 
 // endWaits is recovery.Agent.EndWaits for those of some partitions that may be waiting. Below raft.RecoveryLevel the metadata does not
 // show which do.
-func (n *node) endWaits(ctx context.Context, places []LogPlace, u recovery.Urgency, dryRun bool) []recovery.Outcome {
+func (n *node) endWaits(ctx context.Context, places []LogPlace, u recovery.Urgency, dryRun bool) (out []recovery.Outcome, undecided int) {
 	img := n.meta.Image()
 	var keys []dirs.Key
 	for _, at := range places {
@@ -187,10 +188,10 @@ func (n *node) endWaits(ctx context.Context, places []LogPlace, u recovery.Urgen
 			keys = append(keys, dirs.Key{Topic: at.Topic, Partition: at.Partition})
 		}
 	}
-	out := n.recoveries.agent.EndWaits(ctx, img, keys, u, dryRun)
+	out, undecided = n.recoveries.agent.EndWaits(ctx, img, keys, u, dryRun)
 	if !dryRun && len(out) > 0 {
 		n.logVerdicts(out)
 		n.awaitVerdicts(ctx)
 	}
-	return out
+	return out, undecided
 }

@@ -126,12 +126,16 @@ func (a *Agent) propose(ctx context.Context, img *raft.Image, verdicts []raft.Ve
 }
 
 // EndWaits lets partitions of an image go on without the replicas that their candidates wait for, as far as an operator's urgency allows
-// that. It returns those that do. With dryRun it returns those that would.
-func (a *Agent) EndWaits(ctx context.Context, img *raft.Image, keys []dirs.Key, u Urgency, dryRun bool) (out []Outcome) {
+// that. It returns those that do, or with dryRun those that would, and counts those for which the command must be repeated.
+func (a *Agent) EndWaits(ctx context.Context, img *raft.Image, keys []dirs.Key, u Urgency, dryRun bool) (out []Outcome, undecided int) {
 	s := a.surveyServing(ctx, img, keys, u)
 	var verdicts []raft.Verdict
 	for _, e := range s.entries {
-		if d := Decide(&e.Case); !d.Action.Waits() {
+		d := Decide(&e.Case)
+		if d.Action != raft.WaitForWitness {
+			undecided++
+		}
+		if !d.Action.Waits() {
 			verdicts = append(verdicts, d.Verdict(img, e.key))
 		}
 	}
@@ -141,7 +145,7 @@ func (a *Agent) EndWaits(ctx context.Context, img *raft.Image, keys []dirs.Key, 
 	for _, v := range verdicts {
 		out = append(out, s.outcome(v))
 	}
-	return out
+	return out, undecided - len(out)
 }
 
 // Choose names in each unclean election of a list the replica that lacks the fewest records, or withdraws the election by clearing its

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"slices"
 
 	"millrace/engine/dirs"
@@ -155,27 +156,30 @@ func (c *Case) acceptLoss(winner int32, missing []int32, start int64) Decision {
 	return d
 }
 
-// endWait is the decision of an operator's command for a partition whose candidate waits. It leaves alone a flushed log that waits for
-// a witness, because that wait ends by itself.
+// endWait is the decision of an operator's command for a partition whose candidate waits. WaitForWitness means that there is nothing to
+// end: the wait of a flushed log ends by itself. WaitForCached means that the command must be repeated, because a replica is silent
+// that serves, and that the candidate has heard.
 func (c *Case) endWait() Decision {
-	p, elected := c.Partition, c.log(c.Partition.Elected())
+	p, r := c.Partition, cmp.Or(c.Partition.Recovery, &raft.Recovery{})
 	usable := func(id int32) bool { return c.log(id) != nil && c.Image.Serves(p, id) }
 	witness := func(id int32) bool { return usable(id) && c.log(id).Intact && p.Eligible(id) }
 	winner, missing := c.greatest(witness), slices.DeleteFunc(slices.Clone(p.Replicas), usable)
-	wait := Decision{Action: raft.WaitForWitness, Broker: p.Elected(), Nodes: missing}
-	if winner == raft.NoBroker || len(missing) == 0 || elected == nil {
-		return wait
+	late := func(id int32) bool {
+		return c.Image.Serves(p, id) && (r.Wait == raft.WaitForWitness || !slices.Contains(r.Awaited, id))
+	}
+	if winner == raft.NoBroker || slices.ContainsFunc(missing, late) {
+		return Decision{Action: raft.WaitForCached, Broker: p.Elected(), Nodes: missing}
 	}
 	// Without the candidate's epochs, only a log of the same epoch is sure to continue that of the greatest witness.
 	epoch := c.log(winner).Epoch
 	winner = c.greatest(func(id int32) bool { return usable(id) && c.log(id).Intact && c.log(id).Epoch == epoch })
 	switch {
-	case c.inDoubt(elected) && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return witness(id) && !c.inDoubt(c.log(id)) }):
+	case len(missing) > 0 && !slices.ContainsFunc(p.Replicas, func(id int32) bool { return witness(id) && !c.inDoubt(c.log(id)) }):
 		return c.acceptLoss(winner, missing, 0)
-	case c.Urgency == Commanded && p.Recovery != nil && p.Recovery.Wait == raft.WaitForCommitted:
+	case len(missing) > 0 && c.Urgency == Commanded && r.Wait == raft.WaitForCommitted:
 		return Decision{Action: raft.ElectUncleanly, Broker: winner, Nodes: missing}
 	default:
-		return wait
+		return Decision{Action: raft.WaitForWitness, Broker: p.Elected(), Nodes: missing}
 	}
 }
 

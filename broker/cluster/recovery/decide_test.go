@@ -13,6 +13,7 @@ type other struct {
 	more                                int64 // records beyond the candidate's 100
 	silent, outside, inDoubt, committed bool
 	fenced, starting, follows, removed  bool // follows: it has not heard of the recovery, and may follow an earlier leader
+	late                                bool // it serves, and has not responded in time
 }
 
 var (
@@ -93,6 +94,10 @@ func TestDecide(t *testing.T) {
 			name: "beside a replica that was out of sync, that is unclean", inDoubt: true, two: other{outside: true, more: 5}, three: down, urgency: Commanded,
 			want: raft.ElectUncleanly, broker: 2, nodes: []int32{3},
 		},
+		{
+			name: "but not while a running node is late", inDoubt: true, two: other{late: true}, three: down, urgency: CommandedForCaching,
+			want: raft.WaitForCached, broker: 1, nodes: []int32{2, 3},
+		},
 		{name: "an operator leaves a flushed log waiting", two: down, three: down, urgency: Commanded, want: raft.WaitForWitness, broker: 1, nodes: []int32{2, 3}},
 	} {
 		m := testimage.New(t)
@@ -121,7 +126,7 @@ func (o other) describe(img *raft.Image, p *raft.Partition, id int32) *Log {
 	b.Fenced, b.Draining = o.fenced || o.silent, o.removed
 	img.Brokers[id] = &b
 	img.Replicas[uint64(id)] = &raft.Replica{ID: uint64(id), NodeID: id, Removed: o.removed}
-	if o.silent {
+	if o.silent || o.late {
 		return nil
 	}
 	l := history{[]int64{1, 0}, 0, 90, 100 + o.more}.log()

@@ -112,7 +112,7 @@ func comparisons(r *report) {
 				"If they will not return, millrace cluster end-waits goes on without them, which may lose the acknowledged records of the last second before the crash",
 				w.Cached, orItsDirectory(r.ClusterStatus, w.First))
 		case w.Endless:
-			end = fmt.Sprintf("Node %d may lack acknowledged records, so it waits until the node that has them is live. Otherwise %s goes on, and loses them",
+			end = fmt.Sprintf("Node %d may lack acknowledged records, so it waits until the node that has them is live or stops. If that does not happen, %s goes on, and loses them",
 				n.ID, uncleanElection(w.First))
 		}
 		r.add("%d partition(s) cannot be read or written until node %d has compared their logs with those of %s: %s. %s",

@@ -33,7 +33,7 @@ type Cluster interface {
 	Finalize(ctx context.Context, level int) error
 	Level() int
 	// EndCachingWaits lets the partitions go on that wait for a node which may have more of their cached records, and returns them.
-	EndCachingWaits(ctx context.Context, dryRun bool) ([]membership.EndedWait, error)
+	EndCachingWaits(ctx context.Context, dryRun bool) (membership.EndedWaits, error)
 	// DisconnectUser ends the connections of a user on every node.
 	DisconnectUser(ctx context.Context, user string) error
 }

@@ -89,8 +89,8 @@ func (f *fakeCluster) Finalize(_ context.Context, level int) error {
 	return f.note("finalize %d", level)
 }
 
-func (f *fakeCluster) EndCachingWaits(_ context.Context, dryRun bool) ([]membership.EndedWait, error) {
-	return []membership.EndedWait{}, f.note("end waits %t", dryRun)
+func (f *fakeCluster) EndCachingWaits(_ context.Context, dryRun bool) (membership.EndedWaits, error) {
+	return membership.EndedWaits{}, f.note("end waits %t", dryRun)
 }
 
 // fakeNode is a broker that is ready.

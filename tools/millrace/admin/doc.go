@@ -27,7 +27,7 @@
 //	POST /cluster/verify       {"topics": [], "node": 4}           starts a check of stored records (membership.VerifyRequest)
 //	POST /cluster/set-rf    {"topics": [], "replication_factor": 3}  no topics: all of them
 //	POST /cluster/disconnect  {"user": "alice"}                    ends the connections of a user; on a broker alone, too
-//	POST /cluster/end-waits  {"dry_run": false}                    answers with a list of membership.EndedWait
+//	POST /cluster/end-waits  {"dry_run": false}                    answers with membership.EndedWaits
 //	POST /cluster/finalize  {"level": 0}                           0: the highest possible level; answers {"level": 4, "before": 3}
 //
 // The server starts before the broker, so that a supervisor does not take a long recovery for a dead process. It has

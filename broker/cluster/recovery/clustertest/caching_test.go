@@ -38,7 +38,7 @@ func TestUncleanElectionEndsTheWaitOfALogInDoubt(t *testing.T) {
 func endAllWaits(f *testcluster.Cluster) {
 	want := []membership.EndedWait{{Topic: "t", Leader: 1, End: all, Without: []int32{2}}}
 	for _, dryRun := range []bool{true, false} {
-		if got := must.Get(f.Broker(1).Operator().EndCachingWaits(f.T.Context(), dryRun)); !reflect.DeepEqual(got, want) {
+		if got := must.Get(f.Broker(1).Operator().EndCachingWaits(f.T.Context(), dryRun)).Ended; !reflect.DeepEqual(got, want) {
 			f.T.Errorf("dry run %t: %+v", dryRun, got)
 		}
 	}
@@ -78,7 +78,7 @@ func TestUncleanElectionLeavesAFlushedLogWaiting(t *testing.T) {
 	awaitProblem(f, 1, "until node 3 has compared")
 	r := testcluster.Ask(t, f.Client(3), testcluster.ElectRequest(testcluster.ElectUnclean, "t"))
 	testcluster.WantCode(t, "the election", r.Topics[0].Partitions[0].ErrorCode, kerr.EligibleLeadersNotAvailable)
-	if ended := must.Get(f.Broker(1).Operator().EndCachingWaits(t.Context(), false)); len(ended) > 0 {
+	if ended := must.Get(f.Broker(1).Operator().EndCachingWaits(t.Context(), false)); len(ended.Ended)+ended.Undecided > 0 {
 		t.Errorf("the wait of a flushed log is ended: %+v", ended)
 	}
 	described := testcluster.Ask(t, f.Client(1), &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1})

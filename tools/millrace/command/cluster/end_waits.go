@@ -22,29 +22,37 @@ The acknowledged records that the running nodes had not flushed when they crashe
 These are at most the records of the last second before the crash, unless disks hung. Start the absent node instead if you can.
 Flushed topics are not affected.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var ended []membership.EndedWait
-			if err := c.post(cmd.Context(), "end-waits", admin.EndWaitsRequest{DryRun: dryRun}, &ended); err != nil {
+			var result membership.EndedWaits
+			if err := c.post(cmd.Context(), "end-waits", admin.EndWaitsRequest{DryRun: dryRun}, &result); err != nil {
 				return err
 			}
-			switch {
-			case len(ended) == 0:
-				fmt.Fprintln(cmd.ErrOrStderr(), "no partition waits for cached records")
-			case dryRun:
-				fmt.Fprintf(cmd.ErrOrStderr(), "%d partition(s) would go on, and lose any acknowledged records from the offset END on; nothing was changed\n", len(ended))
-			default:
-				fmt.Fprintf(cmd.ErrOrStderr(), "%d partition(s) go on, and have lost any acknowledged records from the offset END on\n", len(ended))
-			}
-			t := cli.NewTable("TOPIC", "PARTITION", "LEADER", "END", "WITHOUT")
-			for _, e := range ended {
-				t.Row(e.Topic, e.Partition, e.Leader, e.End, e.Without)
-			}
-			if len(ended) == 0 && !c.asJSON {
-				return nil
-			}
-			return t.Write(cmd.OutOrStdout(), c.asJSON)
+			return reportEndedWaits(cmd, result, dryRun, c.asJSON)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the partitions, and change nothing")
 	c.json(cmd)
 	return cmd
+}
+
+// reportEndedWaits fails if some partitions may still wait.
+func reportEndedWaits(cmd *cobra.Command, result membership.EndedWaits, dryRun, asJSON bool) (err error) {
+	switch n := len(result.Ended); {
+	case n > 0 && dryRun:
+		fmt.Fprintf(cmd.ErrOrStderr(), "%d partition(s) would go on, and lose any acknowledged records from the offset END on; nothing was changed\n", n)
+	case n > 0:
+		fmt.Fprintf(cmd.ErrOrStderr(), "%d partition(s) go on, and have lost any acknowledged records from the offset END on\n", n)
+	case result.Undecided == 0:
+		fmt.Fprintln(cmd.ErrOrStderr(), "no partition waits for cached records")
+	}
+	t := cli.NewTable("TOPIC", "PARTITION", "LEADER", "END", "WITHOUT")
+	for _, e := range result.Ended {
+		t.Row(e.Topic, e.Partition, e.Leader, e.End, e.Without)
+	}
+	if len(t.Rows) > 0 || asJSON {
+		err = t.Write(cmd.OutOrStdout(), asJSON)
+	}
+	if result.Undecided > 0 {
+		return fmt.Errorf("%d partition(s) may still wait, because a running node has not responded in time or the cluster has changed meanwhile: run this again", result.Undecided)
+	}
+	return err
 }

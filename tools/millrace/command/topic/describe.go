@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -43,8 +45,7 @@ That column needs the permission DescribeConfigs. millrace config describe topic
 					return err
 				}
 				// What the broker cannot say is left out; the rest is worth showing.
-				starts, _ := admin.ListStartOffsets(ctx, topics...)
-				ends, _ := admin.ListEndOffsets(ctx, topics...)
+				starts, ends := startsAndEnds(ctx, admin, topics)
 				set := kadm.TopicsSet{}
 				for _, d := range details {
 					set.Add(d.Topic, d.Partitions.Numbers()...)
@@ -81,6 +82,19 @@ That column needs the permission DescribeConfigs. millrace config describe topic
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// offsetsPatience limits the retries for a leader that does not serve, so that the other columns get their time.
+const offsetsPatience = 5 * time.Second
+
+func startsAndEnds(ctx context.Context, admin *kadm.Client, topics []string) (starts, ends kadm.ListedOffsets) {
+	ctx, cancel := context.WithTimeout(ctx, offsetsPatience)
+	defer cancel()
+	var asking sync.WaitGroup
+	asking.Go(func() { starts, _ = admin.ListStartOffsets(ctx, topics...) })
+	ends, _ = admin.ListEndOffsets(ctx, topics...)
+	asking.Wait()
+	return starts, ends
 }
 
 func offsetCell(l kadm.ListedOffsets, topic string, partition int32) any {
