@@ -52,7 +52,7 @@ func TestClientsGoOnAfterCachedRecordsAreLost(t *testing.T) {
 	clients.awaitCommits(admin, "running", kept)
 	eventually.True(t, "both partitions to acknowledge from memory", func() bool { // they stop doing so while they are idle
 		kept = clients.produce(s.addr, fmt.Sprint("kept", len(kept[shortTopic])), 1, 1)
-		return cachingLogs(t, s.dir) == len(cachingTopics)
+		return cachingLogs(t, filepath.Join(s.dir, "data")) == len(cachingTopics)
 	})
 	disk.SetFaults(powercut.Faults{LieFsync: true})
 	before := clients.produce(s.addr, "lost", 3, 3)
