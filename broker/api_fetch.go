@@ -11,6 +11,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/request/view"
 	"millrace/broker/security/acl"
+	"millrace/engine/dirs"
 	"millrace/netpoll"
 )
 
@@ -20,8 +21,8 @@ const fetchBytesMax = 1 << 30
 
 func (b *Broker) newFetchHandler() *fetch.Handler {
 	return fetch.New(fetch.Options{
-		Env: fetchEnv{b.view, b}, NodeID: b.nodeID, Config: b.conf, Logger: b.log, Clock: b.clock, Partitions: b.partitions, Workers: b.workers,
-		Loops: len(b.net.Loops()), MaxBytes: b.fetchMaxBytes, HeldPartitionsMax: b.fetchWaitingMax,
+		Env: fetchEnv{b.view, b}, NodeID: b.nodeID, Config: b.conf, Logger: b.log, Clock: b.clock, Partitions: b.partitions,
+		Read: (*dirs.Dir).Go, Await: b.workers.Await, Loops: len(b.net.Loops()), MaxBytes: b.fetchMaxBytes, HeldPartitionsMax: b.fetchWaitingMax,
 	})
 }
 
@@ -76,7 +77,7 @@ type fetchConn struct {
 	// These belong to the request in progress. The times are readings of Loop.Time.
 	slot    netpoll.Slot
 	came    time.Duration // the arrival, plus the time spent waiting for records
-	waiting bool
+	waiting bool          // for records
 	waits   time.Duration // when the current wait began
 	timer   netpoll.Timer
 }
@@ -94,14 +95,17 @@ func (c *fetchConn) NewResponse() fetch.Response { return c.s.conn.Loop().NewRes
 func (c *fetchConn) Pause(d time.Duration)       { c.s.slow(d) }
 func (c *fetchConn) Closed() bool                { return c.s.conn.Closed() }
 
-func (c *fetchConn) StartWait(d time.Duration, expiry netpoll.Task) {
+func (c *fetchConn) After(d time.Duration, t netpoll.Task) netpoll.Timer {
+	return c.s.conn.Loop().After(d, t)
+}
+
+func (c *fetchConn) StartWait(d time.Duration, forDisk bool, expiry netpoll.Task) {
 	loop := c.s.conn.Loop()
-	c.waiting, c.waits, c.timer = true, loop.Time(), loop.After(d, expiry)
+	c.waiting, c.waits, c.timer = !forDisk, loop.Time(), loop.After(d, expiry)
 }
 
 func (c *fetchConn) StopWait() {
-	if c.waiting {
-		c.timer.Stop()
+	if c.timer.Stop(); c.waiting {
 		c.waiting, c.came = false, c.came+c.s.conn.Loop().Time()-c.waits
 	}
 }

@@ -144,7 +144,7 @@ func (b *Broker) OnOpen(c *netpoll.Conn) {
 func (b *Broker) OnClose(c *netpoll.Conn, err error) {
 	s := c.Data.(*session)
 	if s.fetcher != nil {
-		s.fetcher.client.EndWait() // its max.wait may be weeks
+		s.fetcher.client.Close() // its max.wait may be weeks
 	}
 	if s.login != nil {
 		b.logins.Forget(c, s.login.Client())

@@ -25,9 +25,10 @@ const longBatch = 60_000
 
 // device is the load of all shards on the disk of the data directory.
 type device struct {
-	gate        *gate.Gate            // nil in a simulation
-	writes      segments.DeviceWrites // in the background
-	copiesShort atomic.Bool           // the result of demand
+	gate        *gate.Gate              // nil in a simulation
+	writes      segments.DeviceWrites   // in the background
+	attend      func(read func()) error // see Engine.AttendReads; may be nil
+	copiesShort atomic.Bool             // the result of demand
 
 	mu     sync.Mutex // guards demand; only the lock of writes is taken inside
 	demand tune.Demand

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"millrace/engine/format"
 	"millrace/engine/internal/ring"
@@ -36,6 +37,43 @@ func ReleaseSpans(spans []Span) { segments.ReleaseSpans(spans) }
 // Read appends spans with whole batches to dst, none of which reaches beyond UpTo. Reading at the end returns no spans.
 // Between the log start and the local start it returns ErrNotLocal.
 func (l *Log) Read(r ReadRequest, dst []Span) ([]Span, ReadInfo, error) {
+	if r.MayBlock && !r.Queued && l.s.e.device.attend != nil {
+		return l.readAttended(r, dst)
+	}
+	return l.read(r, dst)
+}
+
+// AttendReads makes attend run each Log.Read that may block. attend may return an error instead of waiting for its end. AttendReads must
+// be called before the first read.
+func (e *Engine) AttendReads(attend func(read func()) error) { e.device.attend = attend }
+
+// readAttended is Read after AttendReads. Whoever comes second, the read or a caller that has left it, releases the spans.
+func (l *Log) readAttended(r ReadRequest, dst []Span) ([]Span, ReadInfo, error) {
+	var got struct {
+		spans []Span
+		info  ReadInfo
+		err   error
+		first atomic.Bool
+	}
+	err := l.s.e.device.attend(func() {
+		if got.spans, got.info, got.err = l.read(r, nil); got.first.Swap(true) {
+			ReleaseSpans(got.spans)
+		}
+	})
+	if err == nil {
+		return append(dst, got.spans...), got.info, got.err
+	}
+	if got.first.Swap(true) {
+		ReleaseSpans(got.spans)
+	}
+	return dst, ReadInfo{NextOffset: r.Offset}, err
+}
+
+// RefuseReads makes the clients' reads that wait for kept files fail with an error and let go of their memory, and so all later ones until it is
+// called with nil. It is for a disk that hangs, and does not block.
+func (e *Engine) RefuseReads(why error) { e.store.Refuse(why) }
+
+func (l *Log) read(r ReadRequest, dst []Span) ([]Span, ReadInfo, error) {
 	info := ReadInfo{NextOffset: r.Offset}
 	for range 8 {
 		done, out, info, err := l.readOnce(r, dst)

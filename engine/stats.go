@@ -6,6 +6,7 @@ import (
 
 	"millrace/engine/disk"
 	"millrace/engine/internal/compact"
+	"millrace/engine/internal/gate"
 	"millrace/engine/internal/segments"
 )
 
@@ -79,6 +80,12 @@ func (e *Engine) FlushAge() time.Duration {
 	}
 	return oldest
 }
+
+// DeviceState tells a device that is busy from one that hangs. It is zero if the files are not the kernel's.
+type DeviceState = gate.State
+
+// Device returns the state of the directory's device, which other directories may share.
+func (e *Engine) Device() DeviceState { return e.device.gate.State() }
 
 // FlushAge is Engine.FlushAge of one shard.
 func (s *Shard) FlushAge() time.Duration {

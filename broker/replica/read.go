@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"millrace/engine"
+	"millrace/engine/dirs"
 )
 
 // Errors of reads from the store.
@@ -71,6 +72,17 @@ func (p *Partition) ReadOrWake(r engine.ReadRequest, committedOnly bool, dst []e
 	}
 }
 
+// Dir returns the data directory of the log.
+func (p *Partition) Dir() *dirs.Dir { return p.set.dirs.DirOf(p.log) }
+
+// DirAt returns the directory on whose disk a read at an offset may block. What comes from the store is cached in the home directory.
+func (p *Partition) DirAt(offset int64) *dirs.Dir {
+	if offset < p.log.LocalStart() {
+		return p.set.dirs.List()[0]
+	}
+	return p.Dir()
+}
+
 // readLocal reads from the log.
 func (p *Partition) readLocal(r engine.ReadRequest, committedOnly bool, dst []engine.Span) ([]engine.Span, Records, error) {
 	log, none := p.Log(), Records{ReadInfo: engine.ReadInfo{NextOffset: r.Offset}}
@@ -79,13 +91,6 @@ func (p *Partition) readLocal(r engine.ReadRequest, committedOnly bool, dst []en
 		if r.UpTo, err = endBeforeDamage(*known, r.Offset, r.UpTo); err != nil {
 			return dst, none, err
 		}
-	}
-	if r.MayBlock {
-		dir := p.set.dirs.DirOf(log)
-		if err := dir.BeginRead(); err != nil {
-			return dst, none, err
-		}
-		defer dir.EndRead()
 	}
 	spans, info, err := log.Read(r, dst)
 	found := Records{ReadInfo: info}

@@ -18,6 +18,9 @@ const (
 // ReadPlan loads what one response takes from kept WAL files, for all its partitions together. The zero value is empty. One goroutine
 // uses it: first Add for each partition, then Load, the reads, and Release.
 type ReadPlan struct {
+	// Crowded is that of engine.ReadRequest.
+	Crowded bool
+
 	shards       []shardPlan
 	count        int
 	bytes, ahead int
@@ -25,7 +28,6 @@ type ReadPlan struct {
 
 // shardPlan has the reads of one shard, which has kept files of its own.
 type shardPlan struct {
-	first  *Partition
 	log    *engine.Log
 	reads  []engine.WantedRead
 	ends   []*int64
@@ -48,11 +50,13 @@ func (r *ReadPlan) Add(p *Partition, q engine.ReadRequest, maxBytes int, end *in
 	}
 	if r.count++; r.count == 1 {
 		room := log.Shard().KeptRoom()
-		r.bytes, r.ahead = min(room, maxBytes), min(room, max(maxBytes, aheadMin))
+		if r.bytes = min(room, maxBytes); !r.Crowded {
+			r.ahead = min(room, max(maxBytes, aheadMin))
+		}
 	}
 	i := slices.IndexFunc(r.shards, func(s shardPlan) bool { return s.log.Shard() == log.Shard() })
 	if i < 0 {
-		i, r.shards = len(r.shards), append(r.shards, shardPlan{first: p, log: log})
+		i, r.shards = len(r.shards), append(r.shards, shardPlan{log: log})
 	}
 	s := &r.shards[i]
 	s.reads, s.ends = append(s.reads, w), append(s.ends, end)
@@ -66,10 +70,7 @@ func (r *ReadPlan) Full() bool { return r.count >= max(r.bytes/planBytesEach, pl
 func (r *ReadPlan) Load() (held time.Duration) {
 	for i := range r.shards {
 		s := &r.shards[i]
-		if dir := s.first.set.dirs.DirOf(s.log); dir.BeginRead() == nil {
-			s.loaded = s.log.Shard().LoadKept(s.reads, r.bytes*len(s.reads)/r.count, r.ahead*len(s.reads)/r.count)
-			dir.EndRead()
-		}
+		s.loaded = s.log.Shard().LoadKept(s.reads, r.bytes*len(s.reads)/r.count, r.ahead*len(s.reads)/r.count)
 		for n, end := range s.ends {
 			*end = s.reads[n].UpTo
 		}

@@ -69,7 +69,23 @@ func (p *Partition) Register(r *Registration, m Marker, seen ReadState, stableOn
 	if stableOnly {
 		list, moved = &p.registered.stable, p.LastStableOffset() != seen.LastStableOffset
 	}
-	if moved || p.registered.changes != seen.changes {
+	return !moved && p.link(list, r, m, seen)
+}
+
+// RegisterBehind is Register for a consumer that has records left, and so gains nothing from new ones: neither a move of the high
+// watermark nor one of the last stable offset counts.
+func (p *Partition) RegisterBehind(r *Registration, m Marker, seen ReadState) bool {
+	if r.in.Load() != p {
+		r.Cancel()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.link(&p.registered.behind, r, m, seen)
+}
+
+// link puts r into a list, unless there was a change since seen. mu must be held.
+func (p *Partition) link(list **Registration, r *Registration, m Marker, seen ReadState) bool {
+	if p.registered.changes != seen.changes {
 		return false
 	}
 	if r.link != nil {
@@ -108,9 +124,9 @@ func (r *Registration) unlink() {
 
 // registrations are the lists of a partition. Partition.mu guards them.
 type registrations struct {
-	all, stable *Registration
-	changes     uint32 // counts the changes other than moves of the high watermark and the last stable offset
-	changed     bool   // there was one since the last call of mark
+	all, stable, behind *Registration
+	changes             uint32 // counts the changes other than moves of the high watermark and the last stable offset
+	changed             bool   // there was one since the last call of mark
 }
 
 // noteChange records a change that every consumer must see. The caller must unlock with unlockAndAnswer.
@@ -123,6 +139,9 @@ func (l *registrations) mark(moved, stableMoved bool, woken []ProgressWaiter) []
 	}
 	if stableMoved || l.changed {
 		woken = markAll(&l.stable, woken)
+	}
+	if l.changed {
+		woken = markAll(&l.behind, woken)
 	}
 	l.changed = false
 	return woken

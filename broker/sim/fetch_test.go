@@ -17,6 +17,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/request/view"
 	"millrace/engine/batch"
+	"millrace/engine/dirs"
 	"millrace/internal/testkit/must"
 	"millrace/netpoll"
 
@@ -85,7 +86,7 @@ func (c *fetchConn) deliver(call fetchCall, respond func(fetched)) {
 		c.inc, c.client, c.sessionID, c.sessionEpoch = n.inc, &fetch.Client{Conn: c}, 0, 0
 		c.handler = fetch.New(fetch.Options{
 			Env: c, NodeID: n.id, Config: defaultConfig, Logger: slog.New(slog.DiscardHandler), Clock: n.w.clock, Partitions: n.set,
-			Workers: c, Loops: 1, MaxBytes: 1 << 20, HeldPartitionsMax: 1, Unpooled: true,
+			Read: c.read, Await: func(f func(context.Context)) { f(context.Background()) }, Loops: 1, MaxBytes: 1 << 20, HeldPartitionsMax: 1, Unpooled: true,
 		})
 	}
 	body := c.encode(call)
@@ -181,14 +182,22 @@ func (c *fetchConn) after(d time.Duration, f func()) {
 	c.n.w.after(d, func() { c.n.run(inc, f) })
 }
 
-// Go implements fetch.Workers.
-func (c *fetchConn) Go(f func(context.Context)) {
+// read is fetch.Options.Read.
+func (c *fetchConn) read(_ *dirs.Dir, _ dirs.Lane, f func()) *dirs.Read {
 	c.cold = true
-	if c.n.w.stats.cold++; !c.polls {
-		f(context.Background())
-		return
+	if c.n.w.stats.cold++; c.polls {
+		c.after(c.n.w.between(10*time.Microsecond, 20*ms), f)
+	} else {
+		f()
 	}
-	c.after(c.n.w.between(10*time.Microsecond, 20*ms), func() { f(context.Background()) })
+	return nil
+}
+
+func (c *fetchConn) After(d time.Duration, t netpoll.Task) netpoll.Timer {
+	if c.polls {
+		c.after(d, t.Run)
+	}
+	return netpoll.Timer{}
 }
 
 func (c *fetchConn) Defer(t netpoll.Task) {
@@ -199,7 +208,7 @@ func (c *fetchConn) Defer(t netpoll.Task) {
 	c.after(c.n.w.between(0, 2*ms), t.Run)
 }
 
-func (c *fetchConn) StartWait(d time.Duration, expiry netpoll.Task) {
+func (c *fetchConn) StartWait(d time.Duration, _ bool, expiry netpoll.Task) {
 	wait := c.waits
 	c.after(d, func() {
 		if c.waits == wait {
@@ -216,16 +225,15 @@ func (c *fetchConn) Room() int {
 	return 1 << 20
 }
 
-func (c *fetchConn) Waiting(_ context.Context, f func()) { f() }
-func (c *fetchConn) StopWait()                           { c.waits++ }
-func (c *fetchConn) Pressed() bool                       { return !c.polls }
-func (c *fetchConn) NewResponse() fetch.Response         { return new(response) }
-func (c *fetchConn) Pause(time.Duration)                 {}
-func (c *fetchConn) Closed() bool                        { return false }
-func (c *fetchConn) Access() fetch.Access                { return fetch.Access{} }
-func (c *fetchConn) DenyReplica()                        {}
-func (c *fetchConn) Draining() bool                      { return false }
-func (c *fetchConn) LeaseValid() bool                    { return c.n.leaseValid() }
+func (c *fetchConn) StopWait()                   { c.waits++ }
+func (c *fetchConn) Pressed() bool               { return !c.polls }
+func (c *fetchConn) NewResponse() fetch.Response { return new(response) }
+func (c *fetchConn) Pause(time.Duration)         {}
+func (c *fetchConn) Closed() bool                { return false }
+func (c *fetchConn) Access() fetch.Access        { return fetch.Access{} }
+func (c *fetchConn) DenyReplica()                {}
+func (c *fetchConn) Draining() bool              { return false }
+func (c *fetchConn) LeaseValid() bool            { return c.n.leaseValid() }
 
 // CutOff is false for clients that are not sticky, because they ask for metadata all the time.
 func (c *fetchConn) CutOff() bool { return c.sticky != nil && c.n.desk.Active() }

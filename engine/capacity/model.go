@@ -126,6 +126,9 @@ func (m *Model) Latency(k Kind) time.Duration {
 // Copied notes that so many of the bytes of Others, which End has counted, follow from commits.
 func (m *Model) Copied(bytes int) { m.copied.Add(uint64(bytes)) }
 
+// Served returns the bytes that the device has served.
+func (m *Model) Served() uint64 { return m.served() }
+
 // Unrelated returns the bytes that the device has served, without commits and the writes that follow from them.
 func (m *Model) Unrelated() uint64 {
 	if m == nil {

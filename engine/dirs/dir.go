@@ -14,17 +14,6 @@ import (
 	"millrace/engine/format"
 )
 
-// A directory hangs if a write or flush of its WAL has taken hangAfter, or another call callPatience.
-const (
-	hangAfter     = 2 * time.Second
-	callPatience  = 10 * time.Second
-	homeRatio     = 4 // the flush must also be so many times as old as that of the home directory
-	checkInterval = 100 * time.Millisecond
-)
-
-// readersMax is how many of the broker's workers a directory that hangs can hold.
-const readersMax = 16
-
 // ErrOffline means that a directory is out of service. It is an engine.ErrFailed, because clients get the same answer.
 var ErrOffline error = offlineError{}
 
@@ -58,22 +47,21 @@ type Dir struct {
 	unlisted bool
 	oldCopy  bool // Open has found a stamp below the one in the home
 
-	calls   atomic.Int32  // of Do that have not returned, abandoned ones included
-	readers chan struct{} // has one element for each read between BeginRead and EndRead
+	calls   atomic.Int32 // of Do that have not returned, abandoned ones included
+	readers readers
 
 	// Guarded by Dirs.mu.
 	state     format.DirState
 	condition Condition
 	why       error         // nil while the directory is online
 	down      chan struct{} // closed when it goes offline
-	overdue   bool          // the last Check saw a flush that had taken hangAfter
+	vigil     vigil
 	replicas  int
 }
 
 // add appends a directory that is missing until it is opened.
 func (d *Dirs) add(id format.ID, path string, state format.DirState) *Dir {
 	dir := &Dir{all: d, id: id, path: path, state: state, condition: Missing, why: errors.New("no path of log.dirs has it"), down: make(chan struct{})}
-	dir.readers = make(chan struct{}, readersMax)
 	d.list = append(d.list, dir)
 	return dir
 }
@@ -230,7 +218,7 @@ func Call[T any](dir *Dir, f func() (T, error)) (result T, err error) {
 	return result, err
 }
 
-// wait runs f on a goroutine, and waits until it returns, the directory goes offline, or callPatience is over.
+// wait runs f on a goroutine, and waits until it returns or the directory goes offline.
 func (dir *Dir) wait(f func() error) error {
 	if dir.all.o.Simulation != nil {
 		return f()
@@ -243,44 +231,21 @@ func (dir *Dir) wait(f func() error) error {
 		dir.calls.Add(-1)
 		done <- err
 	}()
-	patience := time.NewTimer(callPatience) // the disk needs real time
-	defer patience.Stop()
-	select {
-	case err := <-done:
-		return err
-	case <-patience.C:
-		dir.goOffline(Hanging, fmt.Errorf("a call has not returned for %v", callPatience))
-	case <-down:
+	var checks <-chan time.Time
+	if !dir.all.watching.Load() { // before Start and after Close
+		tick := time.NewTicker(checkInterval) // the disk needs real time
+		defer tick.Stop()
+		checks = tick.C
 	}
-	return ErrOffline
-}
-
-// BeginRead waits until the directory may have one more read that blocks a shared worker. After nil, EndRead must be called.
-func (dir *Dir) BeginRead() error {
-	if dir.IsHome() {
-		return nil
-	}
-	select {
-	case dir.readers <- struct{}{}:
-		return nil
-	default:
-	}
-	patience := time.NewTimer(callPatience) // the disk needs real time
-	defer patience.Stop()
-	select {
-	case dir.readers <- struct{}{}:
-		return nil
-	case <-patience.C:
-		dir.goOffline(Hanging, fmt.Errorf("reads have not returned for %v", callPatience))
-	case <-dir.outage():
-	}
-	return ErrOffline
-}
-
-// EndRead ends what BeginRead has begun.
-func (dir *Dir) EndRead() {
-	if !dir.IsHome() {
-		<-dir.readers
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-down:
+			return ErrOffline
+		case <-checks:
+			dir.check()
+		}
 	}
 }
 
@@ -303,7 +268,9 @@ func (dir *Dir) goOffline(c Condition, why error) {
 		close(dir.down)
 		d.outages = append(d.outages, dir)
 	}
-	dir.condition, dir.why = c, why
+	if dir.condition, dir.why = c, why; c == Hanging {
+		dir.e.RefuseReads(ErrOffline)
+	}
 	if c == Failed {
 		dir.state, d.dirty, d.untidy = format.DirSuspect, true, true
 	}
@@ -324,46 +291,4 @@ func (d *Dirs) TakeOutages() []*Dir {
 	outages := d.outages
 	d.outages = nil
 	return outages
-}
-
-// watch calls Check until Close.
-func (d *Dirs) watch() {
-	tick := time.NewTicker(checkInterval) // wakes a goroutine; the age of a flush comes from the engine's clock
-	defer tick.Stop()
-	for {
-		select {
-		case <-d.quit:
-			return
-		case <-tick.C:
-			d.Check()
-		}
-	}
-}
-
-// Check takes directories that hang offline, and brings back those that answer again. A flush must be overdue at two
-// calls, so that a pause of this process does not count. Neither does a stall that the home directory shares: the broker as a whole is
-// then judged beside the other brokers.
-func (d *Dirs) Check() {
-	home := d.Home().FlushAge()
-	for _, dir := range d.list[1:] {
-		if dir.e == nil {
-			continue
-		}
-		age := dir.e.FlushAge()
-		d.mu.Lock()
-		overdue := age > max(hangAfter, homeRatio*home)
-		hangs := overdue && dir.overdue
-		dir.overdue = overdue
-		back := dir.why != nil && dir.condition == Hanging && age < hangAfter/2 && dir.calls.Load() == 0 && len(dir.readers) < readersMax
-		if back {
-			dir.why, dir.down, d.untidy = nil, make(chan struct{}), true
-		}
-		d.mu.Unlock()
-		switch {
-		case hangs:
-			dir.goOffline(Hanging, fmt.Errorf("a flush has been unfinished for %v", age.Round(100*time.Millisecond)))
-		case back:
-			d.o.Logger.Info("data directory answers again: its replicas return", "dir", dir.path)
-		}
-	}
 }

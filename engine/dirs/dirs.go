@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/engine"
@@ -55,6 +56,7 @@ type Dirs struct {
 
 	stamps stamps
 
+	watching  atomic.Bool // a goroutine calls Check
 	quit      chan struct{}
 	closeOnce sync.Once
 
@@ -206,7 +208,13 @@ func (d *Dirs) Close(ctx context.Context) error {
 		}
 	})
 	err := d.flush()
-	return errors.Join(err, d.home.e.Close(ctx))
+	return errors.Join(err, d.home.closeEngine(ctx))
+}
+
+// closeEngine closes the engine when no read uses it any more.
+func (dir *Dir) closeEngine(ctx context.Context) error {
+	dir.readers.close()
+	return dir.e.Close(ctx)
 }
 
 // close closes the engine of a directory other than the home. It waits only briefly for one that is offline.
@@ -220,7 +228,12 @@ func (dir *Dir) close(ctx context.Context) error {
 		return ErrOffline
 	}
 	done := make(chan error, 1)
-	go func() { done <- dir.e.Close(ctx) }()
+	dir.calls.Add(1) // so that a hang is noticed that begins now
+	go func() {
+		err := dir.closeEngine(ctx)
+		dir.calls.Add(-1)
+		done <- err
+	}()
 	select {
 	case err := <-done:
 		return err

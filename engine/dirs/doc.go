@@ -24,7 +24,9 @@
 //   - A directory whose stamp is below the one in the home is an old copy. Its replicas keep their logs, and count as Losses.
 //   - A directory whose write or flush fails is offline until a restart, and then counts as after a power cut. One that
 //     hangs is offline until it answers. A failure of the home is the caller's to handle: engine.Options.OnFailed.
-//   - No call waits for a directory other than the home for longer than it takes to notice that it hangs (Dir.Do).
+//   - No call waits for a directory other than the home for longer than it takes to notice that it hangs (Dir.Do). That includes
+//     engine.Log.Read. A directory hangs only if its disk completes nothing (hang.go).
+//   - The requests of clients block on no disk. Each directory has readers that do so for them (readers.go).
 //   - A move copies a log to a future log in another directory. Switch flushes the copy before the entry names it.
 //
 // # Threads and locks
@@ -32,5 +34,5 @@
 // All methods are safe for concurrent use once Start has been called. Those that block say so, and must not be called on an
 // event loop. One goroutine watches for directories that hang. A simulation has none, and calls Check itself.
 //
-// Lock order: Dirs.changing and stamps.mu, which are held during I/O, then Dirs.mu, which is not.
+// Lock order: Dirs.changing and stamps.mu, which are held during I/O, then Dirs.mu and readers.mu, which are not.
 package dirs

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"millrace/engine"
 	"millrace/engine/batch"
 	"millrace/engine/disk"
 	"millrace/engine/disk/simdisk"
@@ -19,25 +20,68 @@ func TestCallersLeaveADirectoryThatHangs(t *testing.T) {
 	n := threeDisks(t)
 	n.o.Simulation = nil // Do uses goroutines
 	dir, inside, release, results := n.List()[1], make(chan struct{}), make(chan struct{}), make(chan error)
-	for range readersMax {
-		must.OK(n.t, dir.BeginRead())
-	}
-	go func() { results <- dir.BeginRead() }()
+	n.watching.Store(true) // the test calls Check
 	go func() { results <- dir.Do(func() error { close(inside); <-release; return nil }) }()
 	<-inside
 	dir.goOffline(Hanging, errors.New("a flush"))
-	for range 2 {
-		if err := <-results; !errors.Is(err, ErrOffline) {
-			t.Fatalf("a waiting caller got %v", err)
-		}
+	if err := <-results; !errors.Is(err, ErrOffline) {
+		t.Fatalf("a waiting caller got %v", err)
 	}
-	dir.EndRead()
 	if n.Check(); n.log(key(1, 1)) != nil || n.log(key(1, 2)) == nil || len(n.TakeOutages()) != 1 {
 		t.Fatalf("while the call runs: %s", n.layout())
 	}
 	close(release)
 	for n.log(key(1, 1)) == nil {
 		n.Check()
+	}
+}
+
+func TestADiskHangsOnlyIfItCompletesNothing(t *testing.T) {
+	const never = 5 * stuckAfter
+	serving := func(at time.Duration) engine.DeviceState {
+		return engine.DeviceState{Served: uint64(at / time.Second), Busy: true}
+	}
+	for name, c := range map[string]struct {
+		sight     func(at time.Duration) sight
+		probeTime time.Duration
+		want      time.Duration
+	}{
+		"idle":                 {func(time.Duration) sight { return sight{} }, never, never},
+		"reads of a busy disk": {func(at time.Duration) sight { return sight{DeviceState: serving(at), reads: true} }, never, never},
+		"flushes behind reads": {func(at time.Duration) sight { return sight{DeviceState: serving(at), flush: at % (20 * time.Second)} }, never, never},
+		"calls behind reads":   {func(at time.Duration) sight { return sight{DeviceState: serving(at), calls: true} }, 20 * time.Second, never},
+		"a call waits for us":  {func(time.Duration) sight { return sight{calls: true} }, time.Second, never},
+		"a flush hangs":        {func(at time.Duration) sight { return sight{flush: at} }, never, hangAfter},
+		"a read hangs":         {func(time.Duration) sight { return sight{reads: true} }, never, callPatience},
+		"a call hangs":         {func(time.Duration) sight { return sight{calls: true} }, never, callPatience},
+		"background work hangs": {
+			func(time.Duration) sight { return sight{DeviceState: engine.DeviceState{Busy: true}} }, never, callPatience,
+		},
+		"a busy disk stops": {
+			func(at time.Duration) sight { return sight{DeviceState: serving(min(at, time.Minute)), reads: true} }, never, time.Minute + callPatience,
+		},
+		"only flushes hang": {func(at time.Duration) sight { return sight{DeviceState: serving(at), flush: at} }, never, stuckAfter},
+		"only calls hang":   {func(at time.Duration) sight { return sight{DeviceState: serving(at), calls: true} }, never, probeAfter + stuckAfter},
+		"another volume commits": {
+			func(at time.Duration) sight {
+				return sight{DeviceState: engine.DeviceState{Served: uint64(at), CommitAge: time.Millisecond, CommitTook: time.Millisecond}, flush: at}
+			}, never, hangAfter,
+		},
+	} {
+		var v vigil
+		at := time.Duration(0)
+		for ; at < never; at += checkInterval {
+			now := time.Unix(1e9, 0).Add(at)
+			if !v.probing.IsZero() && now.Sub(v.probing) >= c.probeTime {
+				v.probed()
+			}
+			if _, hangs := v.note(now, c.sight(at)); hangs != nil {
+				break
+			}
+		}
+		if at < c.want || at > c.want+3*checkInterval {
+			t.Errorf("%s: the directory hangs after %v, want %v", name, at, c.want)
+		}
 	}
 }
 

@@ -251,6 +251,9 @@ func (d *Dirs) openEngine(dir *Dir) (err error) {
 	if err != nil {
 		return err
 	}
+	if d.o.Simulation == nil && !dir.IsHome() {
+		e.AttendReads(dir.attend)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if dir.id == (format.ID{}) {

@@ -1,9 +1,10 @@
 // Package fetch handles Fetch, versions 4 to 18 (7: sessions, KIP-227; 12: last fetched epoch; 13: topic ids).
 //
-// A response has whole batches, and its first batch may exceed the limits (KIP-74). Records in memory are read on the event
-// loop. For others a worker first brings the file ranges into the page cache, so that sendfile does not wait for the disk.
-// If that is slow, further workers load the next partitions meanwhile (look_ahead.go). Batches in kept WAL files are read
-// into memory for all partitions together, before any partition is read (plan.go).
+// A response has whole batches, and its first batch may exceed the limits (KIP-74). A request runs on the event loop and never
+// blocks. It takes the records in memory itself, and leaves the cold partitions of each data directory to a diskRead, for which it waits as
+// for new records (disk_wait.go). A diskRead first loads the batches in kept WAL files for all its partitions together, and brings file ranges
+// into the page cache, so that sendfile does not wait for the disk. If that is slow, further readers load the next partitions meanwhile
+// (look_ahead.go).
 //
 // The package knows its connection as a Conn and its broker as an Env, so a test can drive it without sockets.
 //
@@ -19,6 +20,6 @@
 //
 // # Threads
 //
-// A request belongs to the event loop of its connection, or to a worker while that reads for it. A session is used by one
-// request at a time. Lock order: session.mu, sessionCache.mu, the lock of a replica.Partition, marks.mu.
+// A request belongs to the event loop of its connection, and so does a diskRead, except for what its reader fills in. A session is
+// used by one request at a time. Lock order: session.mu, sessionCache.mu, the lock of a replica.Partition, marks.mu.
 package fetch

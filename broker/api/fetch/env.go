@@ -13,13 +13,16 @@ import (
 	"millrace/netpoll"
 )
 
-// Conn is the connection of a request. Defer, Closed and Room may be called on any goroutine, MayRead also on the request's
-// worker, and the other methods only on the connection's event loop.
+// Conn is the connection of a request. Defer and Room may be called on any goroutine, also after the request's end, and the other methods
+// only on the connection's event loop.
 type Conn interface {
 	// Defer runs a task on the event loop, which limits the time that such tasks take in one turn.
 	Defer(netpoll.Task)
-	// StartWait runs expiry on the event loop after d, unless StopWait is called first. The time in between is not latency.
-	StartWait(d time.Duration, expiry netpoll.Task)
+	// After runs a task on the event loop after d.
+	After(d time.Duration, t netpoll.Task) netpoll.Timer
+	// StartWait runs expiry on the event loop after d, unless StopWait is called first. The time in between is latency only if
+	// the wait is for a disk.
+	StartWait(d time.Duration, forDisk bool, expiry netpoll.Task)
 	// StopWait ends the wait of StartWait, if there is one.
 	StopWait()
 	// Pressed reports whether another request waits for the end of this one, and should not wait for records too.
@@ -63,12 +66,6 @@ type Env interface {
 	CutOff() bool
 	// Unreadable logs a failed read.
 	Unreadable(err error, where ...any)
-}
-
-// Workers runs the reads that may block, as request.Workers does.
-type Workers interface {
-	Go(func(context.Context))
-	Waiting(context.Context, func())
 }
 
 // Response is a response that is being written, as a netpoll.Response is.

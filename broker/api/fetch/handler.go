@@ -1,9 +1,9 @@
 package fetch
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"millrace/broker/config"
@@ -12,6 +12,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/broker/request"
 	"millrace/broker/security/quota"
+	"millrace/engine/dirs"
 	"millrace/internal/logging"
 )
 
@@ -28,7 +29,10 @@ type Options struct {
 	Logger     *slog.Logger
 	Clock      *request.Clock
 	Partitions *replica.Set
-	Workers    Workers
+	// Read is dirs.Dir.Go. A simulation may return nil.
+	Read func(*dirs.Dir, dirs.Lane, func()) *dirs.Read
+	// Await is request.Workers.Await.
+	Await func(func(context.Context))
 	// Loops is the number of event loops.
 	Loops int
 	// MaxBytes limits the records of a response.
@@ -45,7 +49,6 @@ type Handler struct {
 	sessions *sessionCache
 	waiting  waitingParts
 	crowded  logging.Limiter // for the warning that waiting is full
-	lookers  atomic.Int32    // workers that look ahead
 }
 
 // New returns a Handler.
@@ -84,14 +87,26 @@ type Client struct {
 	// If the last response was cramped, leftOut is the first partition for which it lacked room.
 	wasCramped bool
 	leftOut    Place
+
+	reads      []*diskRead
+	keptUp     bool // the last response has left no records out
+	missedRead bool // the records of a diskRead were dropped before a request came for them
 }
 
-// EndWait makes a waiting request respond at once with the available records. It must be called on the event loop.
+// EndWait makes a waiting request respond with the available records, without waiting for new ones. It must be called on the event loop.
 func (c *Client) EndWait() {
 	if r := c.current; r != nil && r.state.CompareAndSwap(stateWaiting, stateBusy) {
 		r.expired = true
 		r.Run()
 	}
+}
+
+// Close ends the request and the reads of a connection that is closed. It must be called on the event loop.
+func (c *Client) Close() {
+	for len(c.reads) > 0 {
+		c.drop(c.reads[0])
+	}
+	c.EndWait()
 }
 
 // Request is a Fetch request that has arrived.

@@ -1,140 +1,92 @@
 package fetch
 
 import (
-	"context"
 	"math"
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/replica"
-	"millrace/broker/request"
 	"millrace/engine"
+	"millrace/engine/dirs"
 )
 
-// A worker reads the partitions of a request one after the other, and a cold one takes several round trips to the disk: for the index,
-// the stubs and the records. So once a partition has been slow, further workers bring those behind it into the page cache. They discard
-// what they read, and the response does not depend on them.
+// A diskRead reads its partitions one after the other, and each takes several round trips to the disk: for the index, the stubs and the
+// records. So once a partition has been slow, further readers bring those behind it into the page cache. They discard what they read, and
+// the response does not depend on them.
 
 const (
 	// slowRead is the time from which on a read is taken to have waited for the disk.
 	slowRead = 2 * time.Millisecond
-	// lookersMax bounds the workers that look ahead, for all requests together.
+	// lookersMax bounds the readers that look ahead for one diskRead.
 	lookersMax = 6
 )
 
-// aheadOf watches one pass of a request over its partitions, and begins a lookAhead after the first slow one.
+// aheadOf watches a diskRead, and begins a lookAhead after the first slow partition.
 type aheadOf struct {
-	r      *fetchRequest
-	active bool // the pass may block, and has no lookAhead yet
-	began  time.Duration
-	ahead  *lookAhead
+	d       *diskRead
+	active  bool // a lookAhead may still begin
+	began   time.Duration
+	ahead   *lookAhead
+	lookers []*dirs.Read
 }
 
-// before notes that the partition of a turn is read now.
-func (o *aheadOf) before(turn int) {
+// before notes that a part is read now.
+func (o *aheadOf) before(part int) {
 	if o.ahead != nil {
-		o.ahead.turn.Store(int64(turn))
+		o.ahead.turn.Store(int64(part))
 	} else if o.active {
-		o.began = o.r.handler.o.Clock.Elapsed()
+		o.began = o.d.handler.o.Clock.Elapsed()
 	}
 }
 
 // after notes that this read has returned some bytes, and that the response has room for left more.
-func (o *aheadOf) after(turn, bytes, left int) {
-	if o.active && bytes > 0 && o.r.handler.o.Clock.Elapsed()-o.began >= slowRead {
-		o.ahead = o.r.lookAhead(turn, left)
-		o.active = o.ahead == nil
+func (o *aheadOf) after(part, bytes, left int) {
+	h := o.d.handler
+	if !o.active || bytes == 0 || left <= 0 || h.o.Clock.Elapsed()-o.began < slowRead {
+		return
+	}
+	o.active, o.ahead = false, &lookAhead{parts: o.d.parts}
+	o.ahead.next.Store(int64(part + 1))
+	o.ahead.left.Store(int64(left))
+	for range min(lookersMax, len(o.d.parts)-part-1) {
+		o.lookers = append(o.lookers, h.o.Read(o.d.dir, dirs.Ahead, o.ahead.run))
 	}
 }
 
-// stop lets the workers end after their present reads.
+// stop lets the readers end after their present reads.
 func (o *aheadOf) stop() {
-	if a := o.ahead; a != nil {
-		a.next.Store(int64(len(a.reads)))
+	for _, r := range o.lookers {
+		o.ahead.next.Store(int64(len(o.ahead.parts)))
+		r.Cancel()
 	}
 }
 
-// lookAhead is the partitions that one read of a request has still to come to. It shares no memory with the request.
+// lookAhead is the parts that a diskRead has still to come to. It uses only those of their fields that no longer change.
 type lookAhead struct {
-	reads []plannedRead
-	next  atomic.Int64 // index in reads
-	turn  atomic.Int64 // the request has come to this partition, so those up to it are left out
+	parts []coldPart
+	next  atomic.Int64 // index in parts
+	turn  atomic.Int64 // the diskRead has come to this part, so those up to it are left out
 	left  atomic.Int64 // bytes that the response can still take
 }
 
-// plannedRead is the read of the partition that is read after turn others.
-type plannedRead struct {
-	part     *replica.Partition
-	turn     int
-	offset   int64
-	maxBytes int
-}
-
-// lookAhead begins to load the partitions after a turn, for a response with room for left more bytes. It returns nil if there is no such
-// room, or no worker.
-func (r *fetchRequest) lookAhead(turn, left int) *lookAhead {
-	h := r.handler
-	if left <= 0 || h.lookers.Load() >= lookersMax {
-		return nil
-	}
-	a := &lookAhead{reads: r.readsAfter(turn)}
-	a.left.Store(int64(left))
-	for range a.reads {
-		if h.lookers.Add(1) > lookersMax {
-			h.lookers.Add(-1)
-			break
-		}
-		h.o.Workers.Go(func(ctx context.Context) {
-			defer h.lookers.Add(-1)
-			a.run(ctx)
-		})
-	}
-	return a
-}
-
-// readsAfter returns the reads after a turn that will find local records, as far as the client is known to be allowed them.
-func (r *fetchRequest) readsAfter(turn int) (reads []plannedRead) {
-	known := r.inTurn(turn)
-	for i := turn + 1; i < len(r.parts); i++ {
-		p := r.inTurn(i)
-		if p.may != request.PermissionUnknown || !p.sameTopic(&known.Place) {
-			known = p
-		}
-		if p.settled || p.planned || r.terms.access.Rules != nil && known.may != request.PermissionGranted {
-			continue
-		}
-		part := p.part
-		if part == nil {
-			part = r.lookUp(p)
-		}
-		if part == nil {
-			continue
-		}
-		if l := part.Log(); l != nil && l.LocalStart() <= p.offset && p.offset < l.AppendedEnd() {
-			reads = append(reads, plannedRead{part, i, p.offset, int(p.maxBytes)})
-		}
-	}
-	return reads
-}
-
-// run makes the planned reads that are left. Their errors are left to the request.
-func (a *lookAhead) run(ctx context.Context) {
+// run reads the parts that are left. Their errors are left to the diskRead.
+func (a *lookAhead) run() {
 	var spans []engine.Span
-	for ctx.Err() == nil {
-		i := int(a.next.Add(1)) - 1
-		if i >= len(a.reads) {
+	for {
+		i := a.next.Add(1) - 1
+		if i >= int64(len(a.parts)) {
 			return
 		}
-		p := &a.reads[i]
-		if a.left.Add(-int64(p.maxBytes))+int64(p.maxBytes) <= 0 {
-			return
-		}
-		if int64(p.turn) <= a.turn.Load() {
+		c := &a.parts[i]
+		if c.planned || i <= a.turn.Load() {
 			continue
 		}
-		var found replica.Records
-		spans, found, _ = p.part.Read(engine.ReadRequest{Offset: p.offset, UpTo: math.MaxInt64, MaxBytes: p.maxBytes, MayBlock: true, Prefetch: true}, false, spans[:0])
+		if a.left.Add(-int64(c.maxBytes))+int64(c.maxBytes) <= 0 {
+			return
+		}
+		q := engine.ReadRequest{Offset: c.offset, UpTo: math.MaxInt64, MaxBytes: c.maxBytes, MayBlock: true, Queued: true, Prefetch: true}
+		var found engine.ReadInfo
+		spans, found, _ = c.part.Log().Read(q, spans[:0]) // of the log alone, so that no download begins
 		engine.ReleaseSpans(spans)
-		a.left.Add(int64(p.maxBytes - found.Bytes))
+		a.left.Add(int64(c.maxBytes - found.Bytes))
 	}
 }

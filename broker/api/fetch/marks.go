@@ -170,9 +170,13 @@ func (r *fetchRequest) addVisit(e *entry) {
 }
 
 // register makes a partition that was read mark its entry at the next change. It returns false if there has been one since the
-// read. A consumer of committed records is not woken by records behind an open transaction.
+// read. A consumer of committed records is not woken by records behind an open transaction, and one that waits for a disk by no new records.
 func (r *fetchRequest) register(p *visit) bool {
-	if !p.registered {
+	switch {
+	case p.registered:
+	case p.disk != nil:
+		p.registered = p.part.RegisterBehind(&p.registration, p.entry, p.seen)
+	default:
 		p.registered = p.part.Register(&p.registration, p.entry, p.seen, r.behindTransaction(p))
 	}
 	return p.registered

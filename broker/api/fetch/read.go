@@ -1,7 +1,6 @@
 package fetch
 
 import (
-	"context"
 	"errors"
 
 	"millrace/broker/protocol/errcode"
@@ -15,60 +14,55 @@ import (
 // logs of the others are not searched for a smaller one.
 const missesMax = 16
 
-// read reads the partitions that are not settled. enough reports whether the response can be sent now, cold that some records can
-// only be read with mayBlock.
-func (r *fetchRequest) read(mayBlock bool) (enough, cold bool) {
+// read makes one pass over the partitions that are not settled, and reports whether the response can be sent now. It does not block. It
+// ends early if it sets r.behind.
+func (r *fetchRequest) read() (enough bool) {
 	r.borrowSpans()
 	r.more, r.misses, r.cramped = false, 0, false
 	r.downloads.Begin()
+	r.beginDisks()
 	left, room, total := int(r.h.MaxBytes), r.conn.Room(), 0
 	failed := false
-	fullAt := len(r.parts)
-	if mayBlock {
-		var plan replica.ReadPlan
-		defer plan.Release()
-		fullAt = r.plan(&plan, left, room)
-	}
-	ahead := aheadOf{r: r, active: mayBlock}
-	defer ahead.stop()
 	for i := range r.parts {
 		p := r.inTurn(i)
 		if p.settled {
 			continue
 		}
-		if r.inheritPermission(i); i >= fullAt {
-			left = 0
-		}
-		byPlan := p.planned || i >= fullAt
-		ahead.before(i)
-		n, err := r.readPart(p, min(left, room), total == 0, mayBlock)
-		if errors.Is(err, engine.ErrWouldBlock) {
-			return false, true
+		r.inheritPermission(i)
+		n, err := r.readPart(p, left, room, total == 0)
+		if r.behind != nil {
+			return false
 		}
 		failed = r.noteFailure(p, err) || failed
-		if p.more && total > 0 && r.noteShortage(p, left, room) {
+		if p.more && total > 0 && p.cold == nil && r.noteShortage(p, left, room) {
 			left = 0
-		}
-		if byPlan && p.more && n == 0 {
-			p.keepsTurn, r.cramped = true, true
 		}
 		r.more = r.more || p.more
 		left -= n
 		total += n
-		ahead.after(i, n, left)
-		for _, s := range r.spans[p.first:p.last] {
-			if !s.Budgeted {
-				room -= len(s.Mem)
-			}
-		}
+		room -= unbudgeted(r.spansOf(p))
+	}
+	if r.disks.waits {
+		r.downloads.WaitUntil(r.handler.o.Clock.Now().Add(diskPatience))
+	}
+	if r.disks.served { // a wait would hold the memory of its records
+		return true
+	}
+	if r.starved = (r.downloads.Waiting() || r.disks.waits) && total == 0 && !failed && !r.expired; r.starved {
+		return false
 	}
 	// A full response is sent even if it is below the client's min.bytes.
 	full := total > 0 && r.more
-	if r.starved = r.downloads.Waiting() && total == 0 && !failed && !r.expired; r.starved {
-		return false, false
-	}
 	empty := len(r.parts) == 0 && (r.session == nil || len(r.session.entries) == 0)
-	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.h.MaxWaitMillis <= 0 || empty, false
+	return failed || full || total >= int(r.h.MinBytes) || r.expired || r.caughtUp || r.h.MaxWaitMillis <= 0 || empty
+}
+
+// spansOf returns the spans of a partition.
+func (r *fetchRequest) spansOf(p *visit) []engine.Span {
+	if p.cold != nil {
+		return p.cold.spans
+	}
+	return r.spans[p.first:p.last]
 }
 
 // inheritPermission gives the partition of a turn the permission of the one before it, if they are in the same topic.
@@ -111,12 +105,12 @@ func isDamage(err error) bool {
 	return is
 }
 
-// readPart reads one partition into p.out and r.spans. It returns the number of bytes.
-func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int, error) {
-	planned := p.planned
-	p.first, p.last = len(r.spans), len(r.spans)
-	p.more, p.keepsTurn, p.registered, p.planned = false, false, false, false
-	upTo, readable, err := r.beginPart(p, mayBlock)
+// readPart reads one partition into p.out and r.spans, or notes that it is cold. left and room are what remains of the client's limit and
+// of the broker's. It returns the number of bytes.
+func (r *fetchRequest) readPart(p *visit, left, room int, minOne bool) (int, error) {
+	p.first, p.last, p.disk, p.cold = len(r.spans), len(r.spans), nil, nil
+	p.more, p.keepsTurn, p.registered = false, false, false
+	upTo, readable, err := r.beginPart(p)
 	switch {
 	case !readable:
 		return 0, err
@@ -125,52 +119,53 @@ func (r *fetchRequest) readPart(p *visit, left int, minOne, mayBlock bool) (int,
 		// one (KIP-207).
 		p.settled = r.settles(p)
 		return 0, nil
-	case left <= 0 && !minOne:
+	}
+	cold := r.coldResult(p, left, minOne, upTo)
+	if cold != nil && !cold.downloads() {
+		return r.takeCold(p, cold, left, minOne, upTo)
+	}
+	if min(left, room) <= 0 && !minOne {
 		p.more = true
 		return 0, nil
 	}
-	q := engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, int(p.maxBytes)), MinOne: minOne, MayBlock: mayBlock, Planned: planned, Verified: true}
-	if planned {
-		q.UpTo = min(upTo, p.plannedEnd)
+	if cold == nil && r.disks.waits && r.disks.promised >= left && p.offset < p.part.Log().LocalStart() {
+		r.awaitDisk(p) // its download begins only if the partitions before it leave room
+		return 0, nil
 	}
-	return r.readRecords(p, q, upTo)
+	return r.readRecords(p, engine.ReadRequest{Offset: p.offset, UpTo: upTo, MaxBytes: min(left, room, int(p.maxBytes)), MinOne: minOne, Verified: true})
 }
 
 // beginPart sets p.out without records. It reports whether the client may read the partition here, and up to which offset.
-func (r *fetchRequest) beginPart(p *visit, mayBlock bool) (upTo int64, readable bool, err error) {
+func (r *fetchRequest) beginPart(p *visit) (upTo int64, readable bool, err error) {
 	p.out = wire.FetchResult{Partition: p.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LeaderID: -1, PreferredReplica: -1}
-	if found, err := r.findPart(p, mayBlock); !found {
-		return 0, false, err
+	if !r.findPart(p) {
+		return 0, false, nil
 	}
-	if err := r.checkReplica(p, mayBlock); err != nil {
+	if err := r.checkReplica(p); err != nil {
 		return 0, false, err
 	}
 	upTo, err = r.readableEnd(p)
 	return upTo, err == nil && p.out.PreferredReplica < 0, err
 }
 
-// findPart sets p.part, and reports whether the client may read it. If not, it returns an error or sets the error code in
-// p.out.
-func (r *fetchRequest) findPart(p *visit, mayBlock bool) (found bool, err error) {
+// findPart sets p.part, and reports whether the client may read it. If not, it sets the error code in p.out.
+func (r *fetchRequest) findPart(p *visit) (found bool) {
 	forbidden := r.forbidden(p)
 	if !forbidden && p.part == nil {
-		if code := r.resolve(p); code != errcode.None {
-			if !mayBlock && r.catchUp(p) {
-				return false, engine.ErrWouldBlock
-			}
-			p.out.ErrorCode = code
-			return false, nil
+		if p.out.ErrorCode = r.resolve(p); p.out.ErrorCode != errcode.None {
+			r.catchUp(p)
+			return false
 		}
 		forbidden = r.forbidden(p) // the topic may have been unknown at the first check
 	}
 	if forbidden {
 		p.out.ErrorCode = errcode.TopicAuthorizationFailed
 	}
-	return !forbidden, nil
+	return !forbidden
 }
 
 // checkReplica sets p.seen. It returns an error if this replica cannot serve the client's leader epoch or version.
-func (r *fetchRequest) checkReplica(p *visit, mayBlock bool) (err error) {
+func (r *fetchRequest) checkReplica(p *visit) (err error) {
 	part := p.part
 	if p.seen, err = part.BeginRead(p.leaderEpoch); err == nil && !p.seen.Leads && r.terms.version < 11 {
 		err = replica.ErrNotLeader // the first version with reads from followers (KIP-392)
@@ -181,8 +176,8 @@ func (r *fetchRequest) checkReplica(p *visit, mayBlock bool) (err error) {
 	if errors.Is(err, replica.ErrNotLeader) && r.handler.o.Partitions.Get(part.Topic, part.Index) != part {
 		p.part = nil // deleted, perhaps created again
 	}
-	if !mayBlock && (errors.Is(err, replica.ErrNotLeader) || errors.Is(err, replica.ErrUnknownEpoch)) && r.catchUp(p) {
-		return engine.ErrWouldBlock
+	if errors.Is(err, replica.ErrNotLeader) || errors.Is(err, replica.ErrUnknownEpoch) {
+		r.catchUp(p)
 	}
 	return err
 }
@@ -209,28 +204,38 @@ func (r *fetchRequest) readableEnd(p *visit) (upTo int64, err error) {
 		p.inSyncHave = p.part.InSyncHave(p.offset) // first, because a follower may catch up between the two calls
 		p.out.PreferredReplica = r.env.Nearest(p.part, r.terms.rack, r.client.Listener, p.offset)
 	}
-	if r.terms.isolation == 1 {
-		return p.out.LastStableOffset, nil
-	}
-	return p.out.HighWatermark, nil
+	return p.readableEnd(r.terms.isolation), nil
 }
 
-// readRecords appends the records of a partition to r.spans. end is where those end that the client may read. It returns the number
-// of bytes.
-func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest, end int64) (int, error) {
+// readableEnd returns the offset in p.out up to which a client may read.
+func (p *visit) readableEnd(isolation int8) int64 {
+	if isolation == 1 {
+		return p.out.LastStableOffset
+	}
+	return p.out.HighWatermark
+}
+
+// readRecords appends the records that a partition has in memory to r.spans. It returns the number of bytes.
+func (r *fetchRequest) readRecords(p *visit, q engine.ReadRequest) (int, error) {
 	spans, found, downloading, err := r.readTiers(p, q)
+	if errors.Is(err, engine.ErrWouldBlock) {
+		r.awaitDisk(p)
+		return 0, nil
+	}
 	if err != nil || downloading {
 		return 0, err
 	}
-	r.spans, p.last, p.more = spans, len(spans), found.NextOffset < end
-	if found.Bytes > 0 { // the first partition with records takes the wait of the plan
-		found.Held, r.held = found.Held+r.held, 0
-	}
-	p.out.RecordBytes, p.found = found.Bytes, found
+	r.spans, p.last = spans, len(spans)
+	p.setRecords(found, q.UpTo)
+	return found.Bytes, nil
+}
+
+// setRecords describes the records of a partition in p.out. end is where those end that the client may read.
+func (p *visit) setRecords(found replica.Records, end int64) {
+	p.out.RecordBytes, p.found, p.more = found.Bytes, found, found.NextOffset < end
 	for _, a := range found.Aborted {
 		p.out.Aborted = append(p.out.Aborted, wire.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
 	}
-	return found.Bytes, nil
 }
 
 // forbidden reports whether the client may not read a partition. The partitions of a session are checked again when the
@@ -247,21 +252,11 @@ func (r *fetchRequest) forbidden(p *visit) bool {
 	return p.may == request.PermissionDenied
 }
 
-// catchUp reports whether the refusal of a partition may be due to old metadata. If so, readCold waits for newer metadata
-// before it reads.
-func (r *fetchRequest) catchUp(p *visit) bool {
-	r.behind = r.env.Behind(&r.lag, p.Topic, p.TopicID, p.Partition)
-	return r.behind != nil
-}
-
-// readCold reads on a worker, where reads may block.
-func (r *fetchRequest) readCold(ctx context.Context) {
-	if wait := r.behind; wait != nil {
-		r.behind = nil
-		r.handler.o.Workers.Waiting(ctx, func() { wait(ctx) })
+// catchUp sets r.behind if the refusal of a partition may be due to old metadata.
+func (r *fetchRequest) catchUp(p *visit) {
+	if !r.caughtUp {
+		r.behind = r.env.Behind(&r.lag, p.Topic, p.TopicID, p.Partition)
 	}
-	r.read(true)
-	r.ready = true // the response is sent, however little it has, unless it waits for a download
 }
 
 // resolve sets p.part to the partition, or returns the error code.

@@ -32,10 +32,7 @@ func (r *fetchRequest) sendOn() (now bool) {
 
 // atEnd reports whether the consumer has all that it may read here, or has read further on another broker.
 func (p *visit) atEnd(isolation int8) bool {
-	end := p.out.HighWatermark
-	if isolation == 1 {
-		end = p.out.LastStableOffset
-	}
+	end := p.readableEnd(isolation)
 	return p.out.ErrorCode == errcode.OffsetNotAvailable || p.out.ErrorCode == errcode.None && p.out.PreferredReplica < 0 && end >= 0 && p.offset >= end
 }
 

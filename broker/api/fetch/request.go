@@ -14,6 +14,7 @@ import (
 	"millrace/broker/security/quota"
 	"millrace/broker/tier/remote"
 	"millrace/engine"
+	"millrace/engine/dirs"
 )
 
 // fetchRequest is one Fetch request in progress. It is pooled, with its parts. A late call of Progressed may wake
@@ -51,14 +52,14 @@ type fetchRequest struct {
 	more      bool         // some records did not fit into the response
 	misses    int          // partitions that have got none of their records because the response had no room left
 	cramped   bool         // Conn.Room or the plan has kept records out of the response that the client's limits allow
-	ready     bool         // a worker has read the response, unless starved is set
-	starved   bool         // the last read has found no records, and waits for a download
+	caughtUp  bool         // it has waited for newer metadata, so refusals are final
+	starved   bool         // the last read has found no records, and waits for a download or a disk
 	downloads remote.Wait
+	disks     diskWait
 	lag       view.CatchUp
 	behind    func(context.Context) // waits until the partitions have applied newer metadata; nil if that is not needed
 	charged   waitCharge            // where Handler.waiting counts its partitions
 	counted   int64                 // how many it counts
-	held      time.Duration         // for which its plan has waited in favour of commits
 	pause     time.Duration         // for which the connection reads nothing after the response
 }
 
@@ -73,50 +74,56 @@ type visit struct {
 	part       *replica.Partition
 	may        request.Permission // whether the client may read it
 	out        wire.FetchResult
-	first      int // its spans are spans[first:last]
+	first      int // its spans are spans[first:last], or those of cold
 	last       int
 	found      replica.Records // describes the spans, if out has records
 	seen       replica.ReadState
 	download   remote.Asked
-	plannedEnd int64 // where its read must end, if planned is set
-	planned    bool  // the worker has loaded its batches from kept WAL files, and not read it yet
-	more       bool  // it has records for the client that the response lacks
-	keepsTurn  bool  // other partitions have taken the room for some of them
-	inSyncHave bool  // see replica.Partition.InSyncHave; set only for a client with a rack
-	settled    bool  // out is valid until the entry is marked; see settles
-	registered bool  // the partition marks the entry at its first change after seen
-	skip       bool  // unchanged, so an incremental response omits it
+	disk       *dirs.Dir // for which it waits; nil if it does not
+	cold       *coldPart // has its records; nil if they come from memory
+	more       bool      // it has records for the client that the response lacks
+	keepsTurn  bool      // other partitions have taken the room for some of them
+	inSyncHave bool      // see replica.Partition.InSyncHave; set only for a client with a rack
+	settled    bool      // out is valid until the entry is marked; see settles
+	registered bool      // the partition marks the entry at its first change after seen
+	skip       bool      // unchanged, so an incremental response omits it
 }
 
 // try reads the available records on the loop, and responds or waits.
 func (r *fetchRequest) try() {
 	r.renewTerms()
 	r.partial = r.takeMarked()
-	enough, cold := r.read(false)
-	if r.partial && !cold && r.misses == 0 {
+	enough := r.read()
+	switch {
+	case r.behind != nil:
+		r.release()
+		r.awaitMetadata()
+	case r.askDisks():
+		r.release()
+		r.try()
+	case r.client.awaitsDisk():
+		r.release()
+		r.state.Store(stateWaiting) // only the loop ends this wait
+	case r.partial && r.misses == 0 && !r.disks.served:
 		r.release()
 		r.front = 0
 		r.try()
-		return
-	}
-	if !cold && r.sendOn() {
-		enough = true
-	}
-	switch {
-	case cold:
-		r.release()
-		r.handler.o.Workers.Go(func(ctx context.Context) {
-			work := r.handler.o.Clock.Effort(r.payer)
-			r.readCold(work.Context(ctx))
-			work.End()
-			r.conn.Defer(r)
-		})
-	case enough:
+	case r.sendOn() || enough:
 		r.respond()
 	default:
 		r.release()
 		r.wait()
 	}
+}
+
+// awaitMetadata continues the request when the partitions have applied newer metadata.
+func (r *fetchRequest) awaitMetadata() {
+	wait := r.behind
+	r.behind, r.caughtUp = nil, true
+	r.handler.o.Await(func(ctx context.Context) {
+		wait(ctx)
+		r.conn.Defer(r)
+	})
 }
 
 // release releases spans that were read but not sent.
@@ -138,6 +145,7 @@ func (r *fetchRequest) end(resp Response, served bool) {
 		r.session.finish(r)
 	}
 	r.client.current = nil
+	r.client.dropServed()
 	r.conn.Finish(resp, served)
 	if r.pause > 0 {
 		r.conn.Pause(r.pause)
@@ -160,8 +168,8 @@ func (r *fetchRequest) recycle() {
 	r.clearOwn()
 	r.handler, r.env, r.client, r.conn, r.payer, r.session, r.marks = nil, nil, nil, nil, nil, nil, nil
 	r.meter, r.terms, r.readWith, r.named = nil, terms{}, terms{}, wire.FetchPartition{}
-	r.full, r.partial, r.expired, r.ready = false, false, false, false
-	r.sid, r.start, r.front, r.misses, r.held, r.pause = 0, 0, 0, 0, 0, 0
+	r.full, r.partial, r.expired, r.caughtUp = false, false, false, false
+	r.sid, r.start, r.front, r.misses, r.pause, r.disks = 0, 0, 0, 0, 0, diskWait{}
 	r.downloads.Reset()
 	r.parts, r.lag = parts[:0], view.CatchUp{}
 	if pooled {
@@ -177,25 +185,11 @@ func newFetchRequest() *fetchRequest {
 	return r
 }
 
-// Run implements netpoll.Task. It continues the request on the loop after Progressed, EndWait or readCold.
+// Run implements netpoll.Task. It continues the request on the loop after each of its waits.
 func (r *fetchRequest) Run() {
 	work := r.handler.o.Clock.Effort(r.payer)
 	defer work.End()
 	r.conn.StopWait()
-	switch {
-	case r.ready && r.starved && !r.partial && !r.conn.Closed():
-		r.ready = false
-		r.wait()
-		return
-	case r.ready && r.starved:
-		r.ready, r.front = false, 0
-	case r.ready && r.terms.access == r.conn.Access():
-		r.respond()
-		return
-	case r.ready: // the ACLs have changed since the read
-		r.release()
-		r.ready = false
-	}
 	if r.conn.Closed() {
 		r.end(nil, false)
 		return

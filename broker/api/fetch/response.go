@@ -67,10 +67,13 @@ func (r *fetchRequest) respond() {
 		p.sent()
 		r.count(p)
 		b = wire.AppendFetchResult(b, r.terms.version, r.terms.isolation, &p.out)
-		if p.last > p.first {
+		if spans := r.spansOf(p); len(spans) > 0 {
 			resp.Commit(b)
-			r.sendSpans(resp, r.spans[p.first:p.last])
+			r.sendSpans(resp, spans)
 			b = resp.Buffer()
+		}
+		if p.cold != nil {
+			p.cold.spans = nil // the response has taken over their owners
 		}
 		b = wire.AppendFetchResultEnd(b, r.terms.version, &p.out)
 	}
@@ -81,6 +84,7 @@ func (r *fetchRequest) respond() {
 	clear(r.spans) // the response has taken over their owners
 	r.spans = r.spans[:0]
 	r.noteLeftOut()
+	r.client.keptUp = !r.more && !r.disks.waits
 	r.end(resp, true)
 }
 

@@ -77,7 +77,7 @@ func (s *session) finish(r *fetchRequest) {
 		p.settled = p.settled && !p.changed() && !s.dropped && r.register(p)
 	}
 	served := s.markUnsettled(r.parts)
-	if s.front = 0; r.misses > 0 {
+	if s.front = 0; r.misses > 0 || r.disks.overflows {
 		s.front = max(2*served, frontMin)
 	}
 	s.busy, s.readWith = false, r.readWith

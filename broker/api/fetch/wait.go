@@ -9,7 +9,7 @@ const freePartitions = 16
 // of fetch.max.wait.ms.
 const pauseMax = 500 * time.Millisecond
 
-// wait waits until a partition marks its entry, max.wait is over or another request arrives on the connection.
+// wait waits until a partition marks its entry, a download or a diskRead ends, max.wait is over or another request arrives on the connection.
 func (r *fetchRequest) wait() {
 	left := r.deadline().Sub(r.handler.o.Clock.Now())
 	if left <= 0 || r.conn.Pressed() || r.env.Draining() || !r.charge(left) {
@@ -27,7 +27,7 @@ func (r *fetchRequest) wait() {
 	if !r.marks.await(r) || r.env.Draining() || r.downloads.Arrived() {
 		r.Progressed()
 	}
-	r.conn.StartWait(left, expiry{r})
+	r.conn.StartWait(left, r.starved && r.disks.waits, expiry{r})
 }
 
 // charge counts the partitions of a request that wants to wait for some time. It returns false if too many are waiting. The request

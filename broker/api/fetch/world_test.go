@@ -47,6 +47,9 @@ type world struct {
 	rules  *acl.Rules // only its identity counts
 	denied string     // the topic that no client may read
 	cutOff bool
+
+	holds bool // reads of the disk are put into held
+	held  []heldRead
 }
 
 func newWorld(t *testing.T, heldPartitionsMax int64, changes ...func(*engine.Options)) *world {
@@ -72,10 +75,18 @@ func newWorld(t *testing.T, heldPartitionsMax int64, changes ...func(*engine.Opt
 	}
 	w.handler = New(Options{
 		Env: w, NodeID: self, Logger: slog.New(slog.NewTextHandler(&w.log, nil)), Clock: request.NewClock(now), Partitions: w.set,
-		Config:  must.Get(config.New(map[string]string{"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"})),
-		Workers: request.NewWorkers(t.Context(), 1), Loops: 1, MaxBytes: 1 << 30, HeldPartitionsMax: heldPartitionsMax,
+		Config: must.Get(config.New(map[string]string{"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"})),
+		Read:   w.read, Await: request.NewWorkers(t.Context(), 1).Await, Loops: 1, MaxBytes: 1 << 30, HeldPartitionsMax: heldPartitionsMax,
 	})
 	return w
+}
+
+func (w *world) read(dir *dirs.Dir, lane dirs.Lane, f func()) *dirs.Read {
+	if !w.holds {
+		return dir.Go(lane, f)
+	}
+	w.held = append(w.held, heldRead{lane, f})
+	return nil
 }
 
 // propose changes the metadata. The partitions see the change after apply.
@@ -169,7 +180,8 @@ type conn struct {
 	client Client
 	room   int
 	tasks  chan netpoll.Task
-	expiry netpoll.Task // nil unless the request waits
+	expiry netpoll.Task   // nil unless the request waits
+	timers []netpoll.Task // of After; they run only in pass, even if they were stopped
 
 	version  int16
 	finished bool
@@ -229,18 +241,23 @@ func (c *conn) fetch(req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	return c.receive()
 }
 
-func (c *conn) Defer(t netpoll.Task)                           { c.tasks <- t }
-func (c *conn) StartWait(_ time.Duration, expiry netpoll.Task) { c.expiry = expiry }
-func (c *conn) StopWait()                                      { c.expiry = nil }
-func (c *conn) Pressed() bool                                  { return false }
-func (c *conn) Room() int                                      { return c.room }
-func (c *conn) Finish(Response, bool)                          { c.finished = true }
-func (c *conn) Pause(d time.Duration)                          { c.paused = d }
-func (c *conn) Closed() bool                                   { return false }
-func (c *conn) Access() Access                                 { return Access{Rules: c.w.rules} }
-func (c *conn) DenyReplica()                                   {}
-func (c *conn) Disconnect(int16, Place) bool                   { return false }
-func (c *conn) AtEnd(Place, int64) referral.Verdict            { return referral.SendOn }
+func (c *conn) Defer(t netpoll.Task)                                   { c.tasks <- t }
+func (c *conn) StartWait(_ time.Duration, _ bool, expiry netpoll.Task) { c.expiry = expiry }
+func (c *conn) StopWait()                                              { c.expiry = nil }
+func (c *conn) Pressed() bool                                          { return false }
+func (c *conn) Room() int                                              { return c.room }
+func (c *conn) Finish(Response, bool)                                  { c.finished = true }
+func (c *conn) Pause(d time.Duration)                                  { c.paused = d }
+func (c *conn) Closed() bool                                           { return false }
+func (c *conn) Access() Access                                         { return Access{Rules: c.w.rules} }
+func (c *conn) DenyReplica()                                           {}
+func (c *conn) Disconnect(int16, Place) bool                           { return false }
+func (c *conn) AtEnd(Place, int64) referral.Verdict                    { return referral.SendOn }
+
+func (c *conn) After(_ time.Duration, t netpoll.Task) netpoll.Timer {
+	c.timers = append(c.timers, t)
+	return netpoll.Timer{}
+}
 
 func (c *conn) MayRead(t *replica.Topic, _ string, _ bool) request.Permission {
 	switch {

@@ -3,7 +3,6 @@ package partitionapi
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"millrace/broker/protocol/errcode"
@@ -11,6 +10,7 @@ import (
 	"millrace/broker/request"
 	"millrace/broker/request/view"
 	"millrace/broker/security/acl"
+	"millrace/engine/dirs"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -25,12 +25,14 @@ const (
 	tsPendingUpload = -6 // KIP-1023, version 11
 )
 
-// ListOffsets handles versions 1-11 (4: leader epochs; 10: timeout of searches in the object store). The latest offset
+// ListOffsets handles versions 1-11 (4: leader epochs; 10: timeout of searches). The latest offset
 // is the high watermark, or the last stable offset for read_committed.
 func (h *Handlers) ListOffsets(ctx context.Context, rc *request.Context, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var lag view.CatchUp
-	searches := newSearches()
+	searches := h.newSearches(rc)
+	defer searches.cancel()
+	waiting := func(wait func()) { h.workers.Waiting(ctx, wait) }
 	times := map[request.Partition]int{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -52,15 +54,15 @@ func (h *Handlers) ListOffsets(ctx context.Context, rc *request.Context, req *km
 			}
 			name := request.Partition{Topic: qt.Topic, Index: q.Partition}
 			var r kmsg.ListOffsetsResponseTopicPartition
-			look := func() kmsg.ListOffsetsResponseTopicPartition {
-				return h.listOffset(rc, qt.Topic, q, req.IsolationLevel, searches.wake)
-			}
+			w := &search{topic: i, partition: len(rt.Partitions), look: func(mayBlock bool) (listed, *dirs.Dir) {
+				return h.listOffset(rc, qt.Topic, q, req.IsolationLevel, mayBlock, searches.wake)
+			}}
 			switch times[name] {
 			case 0:
 				continue // it has been refused
 			case 1:
 				h.view.UntilCaughtUp(ctx, &lag, qt.Topic, q.Partition, func() int16 {
-					r = look()
+					r = searches.try(w, waiting)
 					return r.ErrorCode
 				})
 				unsure := r.ErrorCode == errcode.OffsetNotAvailable || r.ErrorCode == errcode.LeaderNotAvailable
@@ -68,7 +70,7 @@ func (h *Handlers) ListOffsets(ctx context.Context, rc *request.Context, req *km
 					r.ErrorCode = errcode.NotLeaderOrFollower
 				}
 				if r.ErrorCode == errcode.RequestTimedOut {
-					searches.waiting = append(searches.waiting, search{i, len(rt.Partitions), look})
+					searches.waiting = append(searches.waiting, w)
 				}
 			default: // a duplicate, perhaps with another timestamp; the client could not assign the answers
 				times[name] = 0
@@ -84,51 +86,9 @@ func (h *Handlers) ListOffsets(ctx context.Context, rc *request.Context, req *km
 		if req.Version >= 10 && req.TimeoutMillis > 0 {
 			timeout = time.Duration(req.TimeoutMillis) * time.Millisecond
 		}
-		h.workers.Waiting(ctx, func() { searches.complete(ctx, timeout, resp) })
+		waiting(func() { searches.complete(ctx, timeout, resp) })
 	}
 	return resp
-}
-
-// searches are the partitions of one request that wait for downloads from the object store, all at the same time.
-type searches struct {
-	waiting []search
-	woken   chan struct{}
-	wake    func()
-}
-
-// search is a partition that waits, by its place in the response.
-type search struct {
-	topic, partition int
-	look             func() kmsg.ListOffsetsResponseTopicPartition
-}
-
-func newSearches() *searches {
-	s := &searches{woken: make(chan struct{}, 1)}
-	s.wake = func() {
-		select {
-		case s.woken <- struct{}{}:
-		default:
-		}
-	}
-	return s
-}
-
-// complete repeats the searches after each download. Those that outlast the timeout keep their error.
-func (s *searches) complete(ctx context.Context, timeout time.Duration, resp *kmsg.ListOffsetsResponse) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for len(s.waiting) > 0 {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.woken:
-		}
-		s.waiting = slices.DeleteFunc(s.waiting, func(w search) bool {
-			r := w.look()
-			resp.Topics[w.topic].Partitions[w.partition] = r
-			return r.ErrorCode != errcode.RequestTimedOut
-		})
-	}
 }
 
 // noOffset returns the answer for a partition without a matching offset.
@@ -138,13 +98,14 @@ func noOffset(partition int32) kmsg.ListOffsetsResponseTopicPartition {
 	return r
 }
 
-// listOffset answers for one partition. After REQUEST_TIMED_OUT the search needs a download, and wake is called later.
-func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOffsetsRequestTopicPartition, isolation int8, wake func()) kmsg.ListOffsetsResponseTopicPartition {
+// listOffset answers for one partition. After REQUEST_TIMED_OUT a search needs a download, and wake is called later. Without mayBlock it
+// makes no search, and returns that error and the directory for it.
+func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOffsetsRequestTopicPartition, isolation int8, mayBlock bool, wake func()) (listed, *dirs.Dir) {
 	r := noOffset(q.Partition)
 	p := h.partitions.Get(topic, q.Partition)
 	if p == nil {
 		r.ErrorCode = h.view.Absent(topic, [16]byte{}, false, q.Partition)
-		return r
+		return r, nil
 	}
 	epoch := replica.NoEpoch
 	if rc.Version >= 4 {
@@ -152,7 +113,7 @@ func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOff
 	}
 	if err := p.CheckEpoch(epoch); err != nil {
 		r.ErrorCode = request.CodeOf(err)
-		return r
+		return r, nil
 	}
 	// CheckLatest must come before HighWatermark is read. A search without a result also implies where the partition ends,
 	// so it needs this check too.
@@ -198,6 +159,9 @@ func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOff
 		if stored.Run != 0 {
 			at(max(stored.End, stored.Start))
 		}
+	case !mayBlock && (q.Timestamp >= 0 || q.Timestamp == tsMaxTimestamp && rc.Version >= 7):
+		r.ErrorCode = errcode.RequestTimedOut
+		return r, p.Dir()
 	case q.Timestamp == tsMaxTimestamp && rc.Version >= 7:
 		found(p.MaxTimestampOffset(wake))
 	case q.Timestamp < 0:
@@ -205,5 +169,5 @@ func (h *Handlers) listOffset(rc *request.Context, topic string, q *kmsg.ListOff
 	default:
 		found(p.OffsetForTimestamp(q.Timestamp, wake))
 	}
-	return r
+	return r, nil
 }

@@ -29,6 +29,8 @@ type commits struct {
 	earned atomic.Int64
 	cut    atomic.Bool // the window has limited a request since the last verdict
 
+	lastSince, lastTook atomic.Int64 // of the commit that has ended last
+
 	judging    sync.Mutex // guards the rest; a commit that finds it taken is not judged
 	last       time.Duration
 	slow, fast int
@@ -58,6 +60,8 @@ func (g *Gate) End(c Commit) {
 		return
 	}
 	now := g.model.End(c)
+	g.lastSince.Store(int64(c.Since()))
+	g.lastTook.Store(int64(now - c.Since()))
 	if !g.judging.TryLock() {
 		return
 	}

@@ -372,3 +372,21 @@ func (g *Gate) Stats() (s Stats) {
 	}
 	return s
 }
+
+// State is what a device has done for commits and passes.
+type State struct {
+	// Served counts the bytes that it has read and written.
+	Served uint64
+	// Busy is set while it has a request other than a commit.
+	Busy bool
+	// CommitAge is the time since the commit that has ended last began, and CommitTook its length. That is 0 before the first.
+	CommitAge, CommitTook time.Duration
+}
+
+// State returns the present state.
+func (g *Gate) State() State {
+	if g == nil {
+		return State{}
+	}
+	return State{g.model.Served(), g.model.Busy(capacity.Others), g.now() - time.Duration(g.lastSince.Load()), time.Duration(g.lastTook.Load())}
+}

@@ -99,9 +99,13 @@ func (k *KeptFiles) Load(reads []Wanted, bytes, ahead int) Loaded {
 
 	l := &k.store.fetches
 	l.load(added)
-	loaded := Loaded{Held: l.await(held), extents: held}
+	waited, err := l.await(held)
+	if err != nil {
+		releaseExtents(held)
+		return Loaded{}
+	}
 	l.load(k.store.o.Memory.expect(k, following(reads, order, ahead)))
-	return loaded
+	return Loaded{Held: waited, extents: held}
 }
 
 // choose gives the reads about so many bytes, and returns those batches. The first log gets a batch in any case, so that none starves.

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -300,6 +301,42 @@ func TestTheMemoryGrowsWhileAHangingDiskHoldsAllOfIt(t *testing.T) {
 	memory.adjust()
 	if got := c.fetch(1 << 20); got != 4 {
 		t.Errorf("with %d slabs a fetch of the healthy disk has got %d batches, want 4", len(memory.slabs), got)
+	}
+}
+
+func TestRefusedReadsLeaveAHangingDiskAndItsMemory(t *testing.T) {
+	memory := newMemory(4*slabBytesMax, 0, nil)
+	asked, responds := make(chan struct{}), make(chan struct{})
+	noteAsked := sync.OnceFunc(func() { close(asked) })
+	r := newRig(t, 1, func(o *Options) {
+		open := o.OpenDirect
+		o.Memory, o.OpenDirect = memory, func(path string, flag int) (disk.File, error) {
+			if flag == os.O_RDONLY {
+				noteAsked()
+				<-responds
+			}
+			return open(path, flag)
+		}
+	})
+	r.keep(48, 250<<10)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		r.kept.Load([]Wanted{{List: r.lists[0], UpTo: 48, MaxBytes: 3 * slabBytesMax}}, 3*slabBytesMax, 0).Release()
+	})
+	<-asked
+	offline := errors.New("offline")
+	r.store.Refuse(offline)
+	waiting.Wait()
+	if _, _, err := r.lists[0].Read(&Request{Offset: 40, UpTo: 48, MaxBytes: 1 << 20, MayBlock: true}, math.MaxInt64, nil); err != offline {
+		t.Errorf("a later read has ended with %v", err)
+	}
+	if pinned := memory.pinned.Load(); pinned != slabBytesMax {
+		t.Errorf("%d bytes are held, want the slab of the one request that has begun", pinned)
+	}
+	close(responds)
+	r.store.Refuse(nil)
+	if got := r.consumer(0).fetch(1 << 20); got != 4 {
+		t.Errorf("a fetch has got %d batches after the disk is back, want 4", got)
 	}
 }
 

@@ -37,8 +37,12 @@ func (r *Reader) readStubs(dst []Span, pos int64, q *Request, inMemory bool) (_ 
 	k, memory := r.g.list.kept, r.g.list.store.o.Memory
 	held, added := memory.acquire(k, stubs)
 	r.loader.load(added)
-	r.held += r.loader.await(held)
-	if !q.Planned && !q.Prefetch && q.MaxBytes >= windowBytes {
+	waited, err := r.loader.await(held)
+	if r.held += waited; err != nil {
+		releaseExtents(held)
+		return dst, info, pos, err
+	}
+	if !q.Planned && !q.Prefetch && !q.Crowded && q.MaxBytes >= windowBytes {
 		r.expectStubs(pieces[len(pieces)-1].end, q)
 	}
 	lends := memory.mayLend()

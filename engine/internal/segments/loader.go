@@ -32,13 +32,50 @@ type loader struct {
 	mu      sync.Mutex
 	loads   [][]*extent
 	queue   *disk.ReadQueue // nil while no thread runs
+	refusal *refusal
 	closed  bool
 	running sync.WaitGroup
 }
 
+// refusal ends the waits of a loader's callers.
+type refusal struct {
+	begun chan struct{}
+	why   error // written before begun is closed
+}
+
+func newRefusal() *refusal { return &refusal{begun: make(chan struct{})} }
+
+// refuse fails the extents that the device does not have yet, and all waits. With nil it takes loads again.
+func (l *loader) refuse(why error) {
+	l.mu.Lock()
+	var failed []*extent
+	switch refuses := l.refusal.why != nil; {
+	case why == nil && refuses:
+		l.refusal = newRefusal()
+	case why != nil && !refuses:
+		l.refusal.why, failed, l.loads = why, slices.Concat(l.loads...), nil
+		close(l.refusal.begun)
+	}
+	l.mu.Unlock()
+	l.fail(failed, why)
+}
+
+func (l *loader) fail(extents []*extent, why error) {
+	for _, x := range extents {
+		x.err = why
+		l.store.o.Memory.finish(x)
+	}
+}
+
 // load begins to read extents in their order. Without a queue, as in a simulation, it reads them itself.
 func (l *loader) load(extents []*extent) {
-	if len(extents) == 0 || l.enqueue(extents) {
+	if len(extents) == 0 {
+		return
+	}
+	if queued, refused := l.enqueue(extents); queued {
+		return
+	} else if refused != nil {
+		l.fail(extents, refused)
 		return
 	}
 	for _, x := range extents {
@@ -47,32 +84,47 @@ func (l *loader) load(extents []*extent) {
 	}
 }
 
-func (l *loader) enqueue(extents []*extent) bool {
+func (l *loader) enqueue(extents []*extent) (queued bool, refused error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.store.o.NewReadQueue == nil {
-		return false
+	if l.closed || l.store.o.NewReadQueue == nil || l.refusal.why != nil {
+		return false, l.refusal.why
 	}
 	if l.queue == nil {
 		q, err := l.store.o.NewReadQueue(loadDepth)
 		if err != nil { // descriptors or locked memory are short
-			return false
+			return false, nil
 		}
 		l.queue = q
 		l.running.Go((&loading{loader: l, q: q}).run)
 	}
 	l.loads = append(l.loads, extents)
 	l.queue.Wake()
-	return true
+	return true, nil
 }
 
-// await waits until the attempts to read some extents have ended. It returns for how long the gate has caused that wait.
-func (l *loader) await(extents []*extent) time.Duration {
+// await waits until the attempts to read some extents have ended. It returns for how long the gate has caused that wait. After an error
+// the caller may only release them.
+func (l *loader) await(extents []*extent) (time.Duration, error) {
 	began, held := l.store.o.Now(), l.held.Load()
-	for _, x := range slices.Backward(extents) { // the last one ends last, as a rule, and so the caller wakes once
-		<-x.loaded
+	l.mu.Lock()
+	refusal, err := l.refusal, l.refusal.why
+	if l.mu.Unlock(); err != nil {
+		return 0, err
 	}
-	return min(time.Duration(l.held.Load()-held), l.store.o.Now().Sub(began).Abs())
+	var last *extent
+	for _, x := range slices.Backward(extents) { // the last one ends last, as a rule, and so the caller wakes once
+		if x == last {
+			continue
+		}
+		select {
+		case <-x.loaded:
+			last = x
+		case <-refusal.begun:
+			return 0, refusal.why
+		}
+	}
+	return min(time.Duration(l.held.Load()-held), l.store.o.Now().Sub(began).Abs()), nil
 }
 
 // next returns an extent of the load whose turn it is, or nil. After close it has failed already.

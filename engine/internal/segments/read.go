@@ -19,6 +19,10 @@ type Request struct {
 	MinOne   bool // return the first batch even if it is larger than MaxBytes
 	// MayBlock allows file reads. Without it the result is ErrWouldBlock when a file is needed.
 	MayBlock bool
+	// Queued marks a read on one of a directory's readers. No caller needs to leave it if the disk hangs.
+	Queued bool
+	// Crowded says that other reads are queued for the disk. Nothing is then read ahead for the caller's next one.
+	Crowded bool
 	// Prefetch marks a read that only brings batches into memory for a later one: its spans are released unread.
 	Prefetch bool
 	// Planned marks a read for which KeptFiles.Load has loaded the batches, and reads ahead.

@@ -179,7 +179,7 @@ func (r *Reader) readAheadFrom(pos int64, q *Request) {
 	if r.file == nil || r.file.Fd() == disk.NoFD || q.MaxBytes < windowBytes || pos >= to {
 		return
 	}
-	if q.Verified {
+	if q.Verified && !q.Crowded {
 		r.expectPages(pos, to)
 	}
 	for at := pos - pos%disk.HugePage; at < to; at += disk.HugePage {

@@ -53,10 +53,14 @@ type Store struct {
 func NewStore(o Options) *Store {
 	s := &Store{o: o, files: newFileCache(o.FS, o.OpenDirect, o.OpenFilesMax), indexes: newIndexCache(), watched: &watchedPages{blocks: map[blockKey]*watchedBlock{}}}
 	s.segmentPages = newPageQueue(s.loadSegmentPage, o.Now)
-	s.fetches.store, s.fetches.lane = s, o.Gate.Lane(gate.Fetch)
-	s.copies.store, s.copies.lane = s, o.Gate.Lane(gate.Copy)
+	s.fetches.store, s.fetches.lane, s.fetches.refusal = s, o.Gate.Lane(gate.Fetch), newRefusal()
+	s.copies.store, s.copies.lane, s.copies.refusal = s, o.Gate.Lane(gate.Copy), newRefusal()
 	return s
 }
+
+// Refuse makes the clients' reads of kept files fail with an error, also those that wait, until it is called with nil. Only the extents
+// that the device has already then hold their part of the ReadMemory. Background work goes on waiting. Refuse does not block.
+func (s *Store) Refuse(why error) { s.fetches.refuse(why) }
 
 // Close ends the read-ahead, and closes the descriptors that are not in use. The others are closed by their last user.
 func (s *Store) Close() {

@@ -2,9 +2,9 @@ package delivery
 
 import (
 	"errors"
+	"slices"
 
 	"millrace/broker/config"
-	"millrace/broker/coordinator/recordlog"
 	"millrace/broker/coordinator/share"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
@@ -26,12 +26,12 @@ type Want struct {
 // Acquire returns whole batches and the ranges of records in them that the member has acquired. If there are no records
 // at the moment it returns neither records nor an error.
 func (q *Queue) Acquire(want Want) (records []byte, got []share.Range, code int16) {
-	t := q.acquire(want, q.o.Settings(q.key.Group))
+	t := q.acquire(want, q.o.Settings(q.key.Group), lateReads{})
 	return t.Records, t.Ranges, t.Code
 }
 
 // acquire is Acquire for a caller that has the settings of the group. It does not set the Place.
-func (q *Queue) acquire(want Want, own config.ShareGroup) Taken {
+func (q *Queue) acquire(want Want, own config.ShareGroup, late lateReads) Taken {
 	q.reading.Lock()
 	defer q.reading.Unlock()
 	for before := int64(-1); ; {
@@ -39,7 +39,7 @@ func (q *Queue) acquire(want Want, own config.ShareGroup) Taken {
 		if from == upTo || from == before {
 			return Taken{Code: code}
 		}
-		if t := q.acquireFrom(from, upTo, want); len(t.Ranges) > 0 || t.Code != errcode.None {
+		if t := q.acquireFrom(from, upTo, want, late); len(t.Ranges) > 0 || t.Code != errcode.None || t.postponed {
 			return t
 		}
 		before = from // all batches were hidden from consumers, or retention has deleted them
@@ -80,26 +80,30 @@ const (
 )
 
 // acquireFrom reads some batches from an offset on and gives their records to a member. reading must be held.
-func (q *Queue) acquireFrom(from, upTo int64, want Want) Taken {
+func (q *Queue) acquireFrom(from, upTo int64, want Want, late lateReads) Taken {
 	size := min(want.Bytes, max(readMin, want.Records*recordBytes))
-	read := engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: !want.WithinBytes, MayBlock: true, Verified: true}
-	spans, found, err := q.part.ReadOrWake(read, q.committed, nil, q.downloaded)
-	if errors.Is(err, replica.ErrDownloading) {
+	read := q.read(engine.ReadRequest{Offset: from, UpTo: upTo, MaxBytes: size, MinOne: !want.WithinBytes, Verified: true}, late)
+	raw, found := read.raw, read.found
+	switch err := read.err; {
+	case errors.Is(err, errDiskBusy):
+		return Taken{postponed: true}
+	case errors.Is(err, errReading), errors.Is(err, replica.ErrDownloading):
 		return Taken{}
-	}
-	if err != nil || found.Bytes == 0 {
-		if errors.Is(err, engine.ErrOffsetOutOfRange) {
-			return Taken{} // retention has deleted the records; the next call begins at the new log start offset
-		}
-		return Taken{Code: q.o.Code(err)}
-	}
-	raw, err := recordlog.Gather(nil, spans)
-	if err != nil {
+	case errors.Is(err, engine.ErrOffsetOutOfRange):
+		return Taken{} // retention has deleted the records; the next call begins at the new log start offset
+	case err != nil || found.Bytes == 0:
 		return Taken{Code: q.o.Code(err)}
 	}
 	batches, ends, err := listBatches(raw, found.Aborted)
 	if err != nil {
 		return Taken{Code: errcode.CorruptMessage}
+	}
+	fitting, _ := slices.BinarySearch(ends, size+1) // the read may have been for another request
+	if !want.WithinBytes {
+		fitting = max(fitting, 1)
+	}
+	if batches = batches[:fitting]; fitting == 0 {
+		return Taken{}
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()

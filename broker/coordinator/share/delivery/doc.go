@@ -21,7 +21,7 @@
 //     records is tried again when it has changed, and otherwise every few seconds.
 //   - Each call with a function for the outcome calls it once.
 //
-// The package has no clock and starts no goroutine: Options has both.
+// The package has no clock and starts no goroutine: Options has both, and the data directories have the goroutines that read their disks.
 //
 // # Threads and locks
 //

@@ -28,6 +28,8 @@ type Taken struct {
 	Records []byte
 	Ranges  []share.Range
 	Cold    bool // see replica.Records.Cold
+
+	postponed bool // see errDiskBusy
 }
 
 // Fetch checks the session of a ShareFetch. It must be called in the order of the requests. conn is the id of the member's
@@ -188,7 +190,7 @@ func (t *taking) try(w *watch) {
 	}
 	if got.Code == errcode.None {
 		w.follow(q, t.own.Committed) // first, so that no change is missed
-		got = q.acquire(t.want, t.own)
+		got = q.acquire(t.want, t.own, t.set.late)
 		got.Place = t.round.Places[w.index]
 	}
 	for _, r := range got.Ranges {
@@ -199,7 +201,7 @@ func (t *taking) try(w *watch) {
 	if got.Code != errcode.None || len(got.Ranges) > 0 {
 		t.taken = append(t.taken, got)
 		w.mark()
-	} else if t.want.WithinBytes {
-		w.mark() // it may have a batch that was too large
+	} else if t.want.WithinBytes || got.postponed {
+		w.mark() // it may have a batch that was too large, or one on a disk
 	}
 }

@@ -9,6 +9,7 @@ import (
 	groupshare "millrace/broker/coordinator/group/share"
 	"millrace/broker/protocol/errcode"
 	"millrace/broker/replica"
+	"millrace/engine/dirs"
 )
 
 // loadPause is the pause before the state is asked for again.
@@ -18,17 +19,28 @@ const loadPause = 100 * time.Millisecond
 func (q *Queue) load() {
 	q.o.Ask(&Question{q.key, q.epoch, nil}, func(a Answer) {
 		if a.Code == errcode.None && a.State.Start == groupshare.ByPolicy {
-			q.o.Go(func() { q.begin(a.State) })
+			q.beginLater(a.State)
 			return
 		}
 		q.opened(a)
 	})
 }
 
+// beginLater runs begin on another goroutine, which is a reader of the directory if it must search.
+func (q *Queue) beginLater(st *record.ShareState) {
+	back := q.o.Settings(q.key.Group).Back
+	begin := func() { q.begin(st, back) }
+	if back == config.FromStart || back == 0 {
+		q.o.Go(begin)
+	} else {
+		q.part.Dir().Go(dirs.Search, begin)
+	}
+}
+
 // begin determines and saves the start offset of a group that has not read the partition yet. It must do so before the
 // first record is delivered, because another leader could determine another offset.
-func (q *Queue) begin(st *record.ShareState) {
-	start, err := q.start()
+func (q *Queue) begin(st *record.ShareState, back time.Duration) {
+	start, err := q.start(back)
 	if errors.Is(err, replica.ErrDownloading) {
 		q.opened(Answer{Code: errcode.CoordinatorLoadInProgress}) // the load is repeated after a pause
 		return
@@ -43,9 +55,9 @@ func (q *Queue) begin(st *record.ShareState) {
 }
 
 // start returns the start offset for a group that has not read the partition yet.
-func (q *Queue) start() (int64, error) {
+func (q *Queue) start(back time.Duration) (int64, error) {
 	log := q.part.Log()
-	switch back := q.o.Settings(q.key.Group).Back; back {
+	switch back {
 	case config.FromStart:
 		return log.LogStartOffset(), nil
 	case 0:

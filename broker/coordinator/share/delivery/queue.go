@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/config"
@@ -28,6 +29,8 @@ type Queue struct {
 
 	reading   sync.Mutex // held while records are read for a member
 	committed bool       // the member gets only records of committed transactions; set by offered, guarded by reading
+
+	cold atomic.Pointer[coldRead] // nil if there is none; set only with reading held
 
 	mu        sync.Mutex       // guards the fields below
 	locks     *share.Partition // nil until the state is loaded

@@ -42,7 +42,7 @@ type Options struct {
 	// Ask sends a question to the group's coordinator. It must not block, and may be called with locks held: done is called once, on
 	// another goroutine or later.
 	Ask func(q *Question, done func(Answer))
-	// Go runs f, which may block on the disk, on another goroutine.
+	// Go runs f on another goroutine.
 	Go func(f func())
 	// After runs f, which does not block, after a pause. It may drop f when the broker shuts down.
 	After func(pause time.Duration, f func())

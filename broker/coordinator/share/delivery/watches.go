@@ -25,6 +25,7 @@ type watchSet struct {
 
 	watches []*watch          // of the partitions that were tried, from round.First on
 	topics  map[[16]byte]bool // their topics
+	late    lateReads
 
 	mu      sync.Mutex // guards changed and each watch.listed
 	changed []*watch   // oldest first, so that all partitions get their turn
@@ -39,7 +40,7 @@ type watch struct {
 }
 
 func newWatchSet(round share.Round, own config.ShareGroup, now time.Time) *watchSet {
-	return &watchSet{round: round, own: own, made: now, wake: make(chan struct{}, 1), topics: map[[16]byte]bool{}}
+	return &watchSet{round: round, own: own, made: now, wake: make(chan struct{}, 1), topics: map[[16]byte]bool{}, late: lateReads{}}
 }
 
 func (s *watchSet) expired(now time.Time) bool { return now.Sub(s.made).Abs() >= watchTime }

@@ -1,0 +1,104 @@
+package delivery
+
+import (
+	"errors"
+	"sync/atomic"
+	"weak"
+
+	"millrace/broker/coordinator/recordlog"
+	"millrace/broker/replica"
+	"millrace/engine"
+	"millrace/engine/dirs"
+)
+
+// Records that are not in memory are read by the readers of their data directory. A member waits a dirs.Moment for that, and then goes on
+// with its other partitions. The read stays with the Queue, which wakes its watchers at its end.
+
+var (
+	// errReading means that the Queue's records are being read.
+	errReading = errors.New("the records are being read from a disk")
+	// errDiskBusy means that the session waits for another read of the same directory, and must try the partition again after that.
+	errDiskBusy = errors.New("the session waits for the disk already")
+)
+
+// lateReads has a read of each directory for which a session has stopped waiting. Until that has ended the session begins no other one
+// there, so a thousand cold partitions take one place in the directory's queue, and the memory of one read.
+type lateReads map[*dirs.Dir]*dirs.Read
+
+// batchesRead is the result of a read.
+type batchesRead struct {
+	raw   []byte
+	found replica.Records
+	err   error
+}
+
+// coldRead is a read of a Queue that needs a disk.
+type coldRead struct {
+	request   engine.ReadRequest
+	committed bool
+	queued    *dirs.Read
+	late      atomic.Bool // the member that has begun it has stopped waiting
+	result    batchesRead // valid once queued has ended
+}
+
+// serves reports whether the result of an earlier read stands for a request, apart from its size. The high watermark of a Queue only rises.
+func (c *coldRead) serves(r engine.ReadRequest, committed bool) bool {
+	return c.request.Offset == r.Offset && c.request.MinOne == r.MinOne && c.committed == committed &&
+		!errors.Is(c.result.err, replica.ErrDownloading) && !errors.Is(c.result.err, errReading)
+}
+
+// read returns batches from memory or from the disk. They may exceed r.MaxBytes. reading must be held.
+func (q *Queue) read(r engine.ReadRequest, late lateReads) batchesRead {
+	got := q.readNow(r, q.committed)
+	if !errors.Is(got.err, engine.ErrWouldBlock) {
+		return got
+	}
+	dir := q.part.DirAt(r.Offset)
+	if c := q.cold.Load(); c != nil && !c.queued.Ended() {
+		late[dir] = c.queued
+		return batchesRead{err: errReading}
+	} else if q.cold.Store(nil); c != nil && c.serves(r, q.committed) {
+		return c.result
+	}
+	if other := late[dir]; other != nil && !other.Ended() {
+		return batchesRead{err: errDiskBusy}
+	}
+	c := &coldRead{request: r, committed: q.committed}
+	c.queued = dir.Go(dirs.Backlog, func() { q.readCold(c, dir) })
+	if q.cold.Store(c); c.queued.Await(func() { q.coldEnded(c) }) {
+		q.cold.Store(nil)
+		return c.result
+	}
+	c.late.Store(true)
+	late[dir] = c.queued
+	return batchesRead{err: errReading}
+}
+
+// readNow reads on the caller's goroutine.
+func (q *Queue) readNow(r engine.ReadRequest, committed bool) (got batchesRead) {
+	var spans []engine.Span
+	if spans, got.found, got.err = q.part.ReadOrWake(r, committed, nil, q.downloaded); got.err == nil {
+		got.raw, got.err = recordlog.Gather(nil, spans)
+	}
+	return got
+}
+
+// readCold runs on a reader of a directory. It reads nothing if all members have left meanwhile.
+func (q *Queue) readCold(c *coldRead, dir *dirs.Dir) {
+	q.mu.Lock()
+	deserted := c.late.Load() && len(q.watchers) == 0
+	if q.mu.Unlock(); deserted {
+		c.result.err = errReading
+		return
+	}
+	r := c.request
+	r.MayBlock, r.Queued, r.Crowded = true, true, dir.Crowded()
+	c.result = q.readNow(r, c.committed)
+}
+
+// coldEnded offers the records of a late read. A session that still wants them tries the partition again within watchTime.
+func (q *Queue) coldEnded(c *coldRead) {
+	q.wakeLocking()
+	later := weak.Make(c) // the timer must not hold records that a member has taken
+	q.o.After(watchTime, func() { q.cold.CompareAndSwap(later.Value(), nil) })
+}
