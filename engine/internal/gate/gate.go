@@ -124,6 +124,12 @@ func (l Lane) Open() bool {
 	return late >= holdMax || late >= 0 && !l.g.model.Busy(capacity.Commits)
 }
 
+// scarceRate is the rate below which a device's bytes cost more than the CPU time for reading them in small pages.
+const scarceRate = 400e6
+
+// Scarce reports whether it pays to read no more than is needed now. It does not if further bytes save a seek.
+func (l Lane) Scarce() bool { return l.g != nil && !l.g.seeks.Load() && l.g.model.Rate() < scarceRate }
+
 // Piece returns the size of the caller's next request. It may take all of the window if it is urgent, or if the device seeks. So may
 // a huge page, which saves CPU time, if it does not delay commits. Other pieces take no Long time, because readers wait for each
 // other's.

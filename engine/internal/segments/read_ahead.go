@@ -186,6 +186,12 @@ func (r *Reader) readAheadFrom(pos int64, q *Request) {
 		r.held += r.g.list.store.segmentPages.claim(blockKey{r.file.key, at})
 	}
 	r.lookAround(pos, to)
+	if q.Crowded && r.lane.Scarce() { // the rest of a huge page would delay all other consumers, and may be evicted before this one's next turn
+		exact := disk.Loader{Lane: r.lane}
+		exact.Load(r.file, pos, to)
+		_ = exact.Wait() // reading will report the error
+		return
+	}
 	_ = disk.BringIn(r.file, pos, to, r.lane) // reading will report the error
 }
 

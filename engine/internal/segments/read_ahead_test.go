@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/engine/disk"
+	"millrace/engine/internal/gate"
 	"millrace/internal/testkit/must"
 )
 
@@ -121,6 +122,21 @@ func TestTheReadAheadGrowsWhileOneSegmentIsRead(t *testing.T) {
 	}
 	if got := r.residentPages(path, 7); len(got) != 7 {
 		t.Errorf("after 5 MiB the pages %v are resident", got)
+	}
+}
+
+func TestAReadOfACrowdedSlowDiskTakesLittleMoreThanItReturns(t *testing.T) {
+	r := newRig(t, 1, func(o *Options) { o.Gate = gate.New() }) // a device counts as slow until it has been fast
+	for range 300 {
+		r.append(0, Batch{Bytes: r.next(0, 64<<10)})
+	}
+	path := r.evictActive()
+	q := Request{UpTo: math.MaxInt64, MaxBytes: 600_000, MayBlock: true, Verified: true, Crowded: true}
+	spans, _, err := r.lists[0].Read(&q, math.MaxInt64, nil)
+	must.OK(t, err)
+	r.wantBatches(spans, 0, 0, 9)
+	if got := r.residentPages(path, 3); len(got) > 0 {
+		t.Errorf("the huge pages %v are resident", got)
 	}
 }
 
