@@ -321,3 +321,13 @@ func TestProducerMaySkipWhatTheLogHasLost(t *testing.T) {
 		t.Errorf("a second gap: %v", err)
 	}
 }
+
+// TestProducerGoesOnInALogThatHasNeverCachedItself: a restart or a move has come between the loss and the producer's next batch.
+func TestProducerGoesOnInALogThatHasNeverCachedItself(t *testing.T) {
+	l := newCachingRig(t).plain
+	must.OK(t, errors.Join(sendSequence(l, 1, 0), l.BeginEpoch(2)))
+	l.SetLostEpoch(2, true)
+	if first, again := sendSequence(l, 2, 5), sendSequence(l, 2, 5); first == nil || again != nil {
+		t.Errorf("a gap gets %v and then %v", first, again)
+	}
+}
