@@ -71,6 +71,11 @@ func (o *serverOptions) readFile() (*config.File, error) {
 	if o.configFile == packagedConfig { // it is shipped with comments only
 		file.Warnings = slices.DeleteFunc(file.Warnings, func(w string) bool { return strings.HasPrefix(w, packagedConfig+" has no settings") })
 	}
+	if alone, err := Variables.Parse(bytes.NewReader(text), name, replaced...); err == nil && len(o.container.Variables) > 0 {
+		if err := checkDataStays(alone, file); err != nil {
+			return nil, err
+		}
+	}
 	file.Warnings = append(file.Warnings, o.container.Warnings...)
 	file.ListDataDirs(func(dir string) bool { return !isNew(dir) })
 	return file, nil

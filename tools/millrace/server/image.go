@@ -56,6 +56,18 @@ func (p *plan) checkVolume(f *config.File) error {
 	return nil
 }
 
+// checkDataStays refuses a variable that takes the place of a file's log.dirs, if the broker's data is there. Releases before 0.10.0
+// have ignored the variable. alone is the file without the variables.
+func checkDataStays(alone, merged *config.File) error {
+	for _, dir := range dataDirsIn(alone.Values) {
+		if hasMeta(dir) && !slices.ContainsFunc(dataDirsIn(merged.Values), func(path string) bool { return filepath.Clean(path) == filepath.Clean(dir) }) {
+			_, where := merged.Written("log.dirs")
+			return cli.Usagef("%s would leave the broker's data in %s behind, which the configuration file names: remove the variable", cmp.Or(where, "KAFKA_LOG_DIR"), dir)
+		}
+	}
+	return nil
+}
+
 // fromImage reports whether a flag has the default of the container image.
 func (o *serverOptions) fromImage(flag string) bool {
 	return o.said(flag) && cli.FromImage(o.set, flag)

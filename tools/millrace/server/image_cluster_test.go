@@ -87,6 +87,17 @@ func TestContainerIsRefusedWithTheVariableToChange(t *testing.T) {
 	}
 }
 
+func TestVariableLeavesNoDataBehind(t *testing.T) {
+	dir, file := usedDir(t), filepath.Join(t.TempDir(), "server.properties")
+	must.OK(t, os.WriteFile(file, []byte("log.dirs="+dir+"\n"), 0o600))
+	if _, err := containerPlanOf(t, "MILLRACE_CONFIG="+file+" KAFKA_LOG_DIRS="+t.TempDir()); !cli.IsUsage(err) || !strings.Contains(err.Error(), "KAFKA_LOG_DIRS would leave") {
+		t.Errorf("another directory: %v", err)
+	}
+	if p, err := containerPlanOf(t, "KAFKA_LOG_DIRS="+dir+"/"); err != nil || filepath.Clean(p.config.DataDir()) != dir {
+		t.Errorf("the same directory: %v", err)
+	}
+}
+
 func TestOnlyBrokerOfAZooKeeperServes(t *testing.T) {
 	p := must.Get(containerPlanOf(t, "KAFKA_ZOOKEEPER_CONNECT=z:2181 KAFKA_BROKER_ID=7 KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1"))
 	if p.config.NodeID() != 7 || len(p.warnings) != 1 || !strings.Contains(p.warnings[0], "runs standalone") {

@@ -44,13 +44,15 @@ func (g *Guard) Check(isNew bool) *Refusal {
 		return nil // the engine reports the damage
 	}
 	var r *Refusal
-	for _, file := range slices.Concat(g.homeFiles(), g.moreFiles()) {
+	for _, file := range slices.Concat(g.homeFiles(), g.moreFiles(), g.unclaimed(isNew)) {
 		n, found := readNote(file)
 		same := !isNew && (n.ID == meta.DirectoryID || n.ID == format.ID{})
-		if !found || same || !g.Strict && !n.diskChanged() {
+		if !found || same && !n.uncovers(g.Home) || !g.Strict && !n.diskChanged() || r != nil && slices.Contains(r.Notes, file) {
 			continue
 		}
-		if r == nil {
+		if r == nil && same {
+			r = &Refusal{Cause: fmt.Sprintf("%s was on a disk at %s, which is not mounted now, so its data may be an old copy: mount that disk", n.Path, n.Point)}
+		} else if r == nil {
 			r = &Refusal{Cause: g.cause(n, isNew)}
 		}
 		r.Notes = append(r.Notes, file)
@@ -97,6 +99,29 @@ func (g *Guard) moreFiles() (files []string) {
 	return files
 }
 
+// unclaimed returns the notes of release 0.9.0, if a service is about to begin in its empty default directory. They name no service, so
+// any of them may be that of this one, whose log.dirs line has been lost since.
+func (g *Guard) unclaimed(isNew bool) (files []string) {
+	if _, claimed := readNote(g.file(g.Service)); !isNew || g.Service != g.Home || claimed {
+		return nil
+	}
+	return slices.DeleteFunc(g.allFiles(), func(file string) bool {
+		n, _ := readNote(file)
+		return n.ID != format.ID{}
+	})
+}
+
+// allFiles returns the notes of all brokers.
+func (g *Guard) allFiles() (files []string) {
+	entries, _ := os.ReadDir(g.Dir) // a directory that cannot be read has no note that could be
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), notePrefix) && !strings.HasSuffix(e.Name(), disk.TempSuffix) {
+			files = append(files, filepath.Join(g.Dir, e.Name()))
+		}
+	}
+	return files
+}
+
 // Note records that the broker serves from its home directory.
 func (g *Guard) Note() error {
 	n, err := noteOf(g.Home)
@@ -125,12 +150,7 @@ func (g *Guard) spent(own note) (files []string) {
 	if g.Strict {
 		return nil
 	}
-	entries, _ := os.ReadDir(g.Dir) // the next start tries again
-	for _, e := range entries {
-		file := filepath.Join(g.Dir, e.Name())
-		if !strings.HasPrefix(e.Name(), notePrefix) || strings.HasSuffix(file, disk.TempSuffix) {
-			continue
-		}
+	for _, file := range g.allFiles() {
 		if n, _ := readNote(file); n.Point == own.Point && !n.diskChanged() {
 			if _, err := os.Stat(filepath.Join(n.Path, format.MetaName)); errors.Is(err, fs.ErrNotExist) {
 				files = append(files, file)

@@ -81,6 +81,16 @@ func TestServiceIsGuardedWhateverItsDirectories(t *testing.T) {
 	want(t, g, "")
 }
 
+func TestFirstStartOfAServiceHeedsTheNotesOfThePreviousRelease(t *testing.T) {
+	g := &Guard{Dir: t.TempDir(), Strict: true, Home: t.TempDir()}
+	g.Service = g.Home
+	want(t, g, "")
+	must.OK(t, os.WriteFile(g.file("/srv/data"), []byte("/srv/data\n"), 0o600))
+	want(t, g, "has served from /srv/data before: name that directory in log.dirs")
+	fill(t, g.Home, 1) // the note is another service's
+	want(t, g, "")
+}
+
 func TestFormerHomeAmongTheOtherDirectories(t *testing.T) {
 	g := served(t, Guard{Strict: true})
 	g.Home, g.More = t.TempDir(), []string{g.Home}
@@ -113,7 +123,11 @@ func TestDefaultGuardRefusesOnlyOnAnotherFileSystem(t *testing.T) {
 		mountEverywhere(t, c.before)
 		g := served(t, Guard{})
 		mountEverywhere(t, c.after)
-		want(t, g, "") // the data has moved along
+		if c.after == root {
+			want(t, g, "may be an old copy: mount that disk") // it was copied to the disk, which was then mounted over it
+		} else {
+			want(t, g, "") // the data has moved along
+		}
 		fill(t, g.Home, 2)
 		want(t, g, c.refusal)
 		must.OK(t, os.RemoveAll(g.Home))

@@ -84,6 +84,12 @@ func (n note) diskChanged() bool {
 	return err != nil || !now.Is(n.Mount)
 }
 
+// uncovers reports whether the noted disk is no longer mounted, and a home directory is what that disk has hidden.
+func (n note) uncovers(home string) bool {
+	now, err := mountAt(home)
+	return err == nil && n.Path == resolved(home) && len(now.Point) < len(n.Point) && n.diskChanged()
+}
+
 // absolute returns path itself if the working directory cannot be used, which the broker refuses.
 func absolute(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
