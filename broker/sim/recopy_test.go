@@ -181,6 +181,11 @@ func (r *recopy) findCopier() bool {
 	return r.copier != nil
 }
 
+// copied reports whether the copy is over. A healer may give a rebuild up before it has emptied the log, and begin again later.
+func (r *recopy) copied() bool {
+	return r.copier != nil && slices.Contains(r.meta().ISR, r.copier.id) && (!r.copier.rotten || r.stats.discarded > 0)
+}
+
 // lacks reports whether a node has a log that ends before the acknowledged records do, and is not the one that it had.
 func (r *recopy) lacks(n *node) bool {
 	c := r.p.copies[n.id]
@@ -267,7 +272,7 @@ func tellRecopy(seed uint64) (name string, o outcome) {
 		r.fill()
 		s.path.begin(r)
 		r.source = r.node(r.meta().Leader)
-		r.reach("the step", func() bool { return s.step.reached(r) || r.copier != nil && slices.Contains(r.meta().ISR, r.copier.id) })
+		r.reach("the step", func() bool { return s.step.reached(r) || r.copied() })
 		if !s.step.reached(r) {
 			r.miss("no progress in the story: the copy has not had its step")
 		}
