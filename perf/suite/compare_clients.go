@@ -12,23 +12,24 @@ const (
 	sectionClientsOnVolume = "Producers where the disk is the limit"
 )
 
-// keyedClients returns a load of idempotent franz-go producers whose keyed records are spread over 48 partitions.
-func keyedClients(id, title string, args ...string) *workload {
-	r := benchRow(id, title, 48, slices.Concat([]string{"--idempotent", "--keys", "1000000"}, args)...)
+// keyedClients returns a load of idempotent franz-go producers whose keyed records are spread over all partitions.
+func keyedClients(id, title string, partitions int, args ...string) *workload {
+	r := benchRow(id, title, partitions, slices.Concat([]string{"--idempotent", "--keys", "1000000"}, args)...)
 	r.section, r.unit, r.size, r.counted, r.diskBound = sectionClients, unitMB, toolRecord, true, true
 	r.rounds, r.leadIn, r.window = calmMin, 2*time.Second, 4*time.Second // a slow broker takes a second or two for the records in flight
 	return r
 }
 
-// bulkRow returns the load of one producer with so many records in flight that it can fill its batches.
+// bulkRow returns the load of one producer with so many records in flight for each partition that it can fill its batches of 1 MB.
+// That is the best case of a Kafka that flushes.
 func bulkRow() *workload {
-	return keyedClients("R-bulk", "One bulk producer", "--stream", "-c", "30000", "--linger", "10ms")
+	return keyedClients("R-bulk", "One bulk producer", 4, "--stream", "-c", "30000", "--linger", "10ms")
 }
 
 // fleetRow returns the load of many producers, whose batches stay small because each has few records for a partition.
 func fleetRow() *workload {
 	const clients, inFlight = 32, 256
-	r := keyedClients("R-fleet", "32 producers with small batches", "--clients", strconv.Itoa(clients), "-c", strconv.Itoa(clients*inFlight))
+	r := keyedClients("R-fleet", "32 producers with small batches", 48, "--clients", strconv.Itoa(clients), "-c", strconv.Itoa(clients*inFlight))
 	r.crowded = true
 	return r
 }

@@ -19,6 +19,7 @@ var clientSummary = []summaryRow{
 	{"R-bulk", "One bulk producer"},
 	{"R-fleet", "32 producers with small batches"},
 	{"W1", "128 tasks that each wait for their record"},
+	{"W1-ram", "The same on a RAM disk, which flushes at no cost"},
 	{"V-R-bulk", "On a slow volume: one bulk producer"},
 	{"V-R-fleet", "On a slow volume: 32 producers"},
 	{"R-fleetx3", "Three replicas: 32 producers"},
