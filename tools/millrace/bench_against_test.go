@@ -43,7 +43,7 @@ func TestBenchReplaysAThirdClusterOnTwoOthers(t *testing.T) {
 		return err
 	})
 	for _, s := range result.Sides {
-		if len(s.Slices) != bench.Rounds || s.Promise != "cached" || s.Replicas != 1 || s.Slices[0].Settings.Partitions != 3 || len(s.Warmup.Slices) == 0 {
+		if len(s.Slices) != bench.Rounds || s.Promise != "cached" || s.Unflushed != "" || s.Replicas != 1 || s.Slices[0].Settings.Partitions != 3 || len(s.Warmup.Slices) == 0 {
 			t.Errorf("%+v", s)
 		}
 	}
@@ -61,6 +61,8 @@ func TestBenchReplaysAThirdClusterOnTwoOthers(t *testing.T) {
 		{source, "--replay orders --replay-from " + from + " --topic orders", "which it replays"},
 		{first, "--replay absent --replay-from " + from + " --against " + second, "UNKNOWN_TOPIC"},
 		{first, "--against " + second + " --verify", "leave out --mode, --verify"},
+		{first, "--against " + second + " --picture absent/result.svg", "absent/result.svg cannot be written"},
+		{first, "--json absent/result.json", "absent/result.json cannot be written"},
 		{first, "--flush", "--flush needs --against"},
 	} {
 		if _, _, err := c.on.try("", strings.Fields("bench -d 1s -w 0 "+c.flags)...); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -6,16 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"millrace/tools/millrace/bench/method"
+	"millrace/tools/millrace/internal/promise"
 )
 
 const (
 	// Rounds is the number of slices that each cluster of a comparison gets after its warm-up.
 	Rounds = 10
-	// leadInMax bounds the load before the measured time of a slice.
-	leadInMax = 500 * time.Millisecond
+	// leadInMax bounds the load before the measured time of a slice. New clients of a slow broker need it to reach their rate.
+	leadInMax = 2 * time.Second
 	// warmupFactor is by how much a warm-up may exceed Options.Warmup while the cluster still improves.
 	warmupFactor = 2
 	// stallsMax is the number of slices without an acknowledgement that a cluster may repeat.
@@ -30,7 +34,7 @@ type Cluster struct {
 
 // Compare runs the load of o on two clusters in turn, by the rules of package method. o.Duration is each cluster's measured time
 // in all, and o.Warmup its shortest warm-up. The load goes to new topics whose names begin with o.Topic. They are deleted before Compare
-// returns, also after an error or the end of ctx. With flush they get flush.messages=1.
+// returns, also after an error or the end of ctx. With flush they get flush.messages=1. An error after the last round comes with the result.
 func Compare(ctx context.Context, o Options, clusters [2]Cluster, flush bool) (_ *Comparison, err error) {
 	if err := o.ValidateComparison(); err != nil {
 		return nil, err
@@ -42,11 +46,14 @@ func Compare(ctx context.Context, o Options, clusters [2]Cluster, flush bool) (_
 		p := both[i]
 		p.o.Endpoint, p.o.BrokerPID, p.side.Address = c.Endpoint, c.BrokerPID, c.BootstrapServers[0]
 		p.o.Duration, p.o.Progress, p.o.Explain, p.o.WriteCaching = o.Duration/Rounds, nil, false, false
-		p.o.Warmup = min(leadInMax, p.o.Duration/10)
+		if p.o.Warmup = min(leadInMax, p.o.Duration/2); o.Raw {
+			p.o.Warmup /= 4
+		}
 		p.topics = newScratchTopics(&p.o, o.WriteCaching, flush)
 		fmt.Fprintf(p.progress, "%s gets the full load, in the new topics %s*, which are deleted afterwards\n", p.side.Address, p.topics.prefix)
 		defer func() { err = errors.Join(err, p.named(p.topics.remove(ctx))) }()
 	}
+	both[0].rival, both[1].rival = both[1], both[0]
 	// A cluster that refuses the topic must not cost the other one's warm-up.
 	for _, p := range both {
 		if p.side.Replicas, err = p.topics.renew(ctx); err != nil {
@@ -69,12 +76,12 @@ func Compare(ctx context.Context, o Options, clusters [2]Cluster, flush bool) (_
 		}
 	}
 	for _, p := range both {
-		if err := p.findLimit(ctx, o.Explain); err != nil {
-			return nil, err
+		if err == nil && o.Explain {
+			err = p.findLimit(ctx)
 		}
 	}
 	result.conclude()
-	return result, nil
+	return result, err
 }
 
 // ValidateComparison returns an error for the first option that Compare cannot follow.
@@ -96,6 +103,8 @@ type contender struct {
 	side     *Side
 	topics   *scratchTopics
 	progress io.Writer
+	rival    *contender
+	cached   bool // its last slice may have left records that are not on its disks yet
 }
 
 // named adds the cluster's address to an error.
@@ -106,19 +115,43 @@ func (p *contender) named(err error) error {
 	return fmt.Errorf("%s: %w", p.side.Address, err)
 }
 
+// prepare lets the disks come to rest before a slice, because the clusters may share them.
+func (p *contender) prepare(ctx context.Context) error {
+	if q := p.rival; q.cached {
+		q.cached = false
+		if err := q.topics.flush(ctx); err != nil {
+			q.side.Unflushed = err.Error()
+		}
+	}
+	if !p.topics.isFull() {
+		return nil
+	}
+	if _, err := p.topics.renew(ctx); err != nil {
+		return err
+	}
+	pause(ctx, p.o.Duration) // the broker removes the old topic's files
+	return nil
+}
+
+// pause waits for d, or until ctx ends.
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
 // slice runs the load once. A slice with a failed record is an error, because its rate says nothing.
 func (p *contender) slice(ctx context.Context, phase string) (*Report, error) {
-	if p.topics.isFull() {
-		if _, err := p.topics.renew(ctx); err != nil {
-			return nil, p.named(err)
-		}
+	if err := p.prepare(ctx); err != nil {
+		return nil, p.named(err)
 	}
 	r, err := Run(ctx, p.o)
 	switch {
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("the comparison was interrupted: %w", ctx.Err())
 	case r != nil && r.Failed > 0:
-		return nil, p.named(fmt.Errorf("%d record(s) failed: %v", r.Failed, r.Failures))
+		return nil, p.named(fmt.Errorf("%d record(s) failed: %s", r.Failed, strings.Join(slices.Sorted(maps.Keys(r.Failures)), "; ")))
 	case err == nil && r.Records == 0:
 		if p.side.Stalls++; p.side.Stalls > stallsMax {
 			return nil, p.named(fmt.Errorf("%w in %d slices of %v: raise --duration", ErrNothing, p.side.Stalls, p.o.Duration))
@@ -127,6 +160,7 @@ func (p *contender) slice(ctx context.Context, phase string) (*Report, error) {
 	case err != nil:
 		return nil, p.named(err)
 	}
+	p.cached = r.Promise == promise.Cached
 	p.topics.bytes += cmp.Or(r.BatchMBPerSec, r.MBPerSec) * 1e6 * float64(r.Acked) / r.PerSecond
 	fmt.Fprintf(p.progress, "%-14s  %-21s  %12s records/s  p50 %8s  p99 %8s\n", phase, p.side.Address, thousands(r.PerSecond), micros(r.Latency.P50), micros(r.Latency.P99))
 	return r, nil
@@ -145,13 +179,11 @@ func (p *contender) warmUp(ctx context.Context, least time.Duration) error {
 	return nil
 }
 
-// findLimit runs a slice of its own, because a broker that is watched is slower.
-func (p *contender) findLimit(ctx context.Context, wanted bool) error {
-	if p.o.Explain = wanted; !wanted {
-		return nil
-	}
+// findLimit runs a slice of its own, because a broker that is watched is slower. The limit of a disturbed slice is not that of the others.
+func (p *contender) findLimit(ctx context.Context) error {
+	p.o.Explain = true
 	r, err := p.slice(ctx, "limit")
-	if err == nil {
+	if err == nil && r.PerSecond*spreadMax >= p.side.median(rateOf) {
 		p.side.Limit = r.Limit
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -34,6 +35,8 @@ type Side struct {
 	Slices   []*Report     `json:"slices"`
 	Stalls   int           `json:"stalls,omitempty"` // slices that acknowledged nothing, and were repeated
 	Limit    *Limit        `json:"limit,omitempty"`
+	// Unflushed says why the cluster could not be made to flush between its slices.
+	Unflushed string `json:"unflushed,omitempty"`
 }
 
 // The verdicts.
@@ -46,6 +49,9 @@ const (
 // margin is the least factor that decides. Two equal brokers can differ by a few per cent for a whole run, through the places of their
 // files and threads.
 const margin = 1.05
+
+// spreadMax is the factor between the rates of two slices from which on one of them counts as disturbed.
+const spreadMax = 2
 
 func (s *Side) add(r *Report) { s.Promise, s.Slices = r.Promise, append(s.Slices, r) }
 
@@ -88,10 +94,14 @@ func (c *Comparison) conclude() {
 	caveat(a.Promise != b.Promise && a.Promise != "" && b.Promise != "", "The promises differ. With --flush both clusters flush, and with --write-caching both cache.")
 	caveat(a.Replicas != b.Replicas, "The numbers of replicas differ. --replication-factor makes them equal.")
 	for _, s := range c.Sides {
+		rates := s.values(rateOf)
+		caveat(slices.Max(rates) > spreadMax*slices.Min(rates), "The slices of %s range from %s to %s records/s. Other work may have used its disks or cores, or --duration is too short.",
+			s.Address, thousands(slices.Min(rates)), thousands(slices.Max(rates)))
+		caveat(s.Unflushed != "", "%s did not flush after its slices (%s). If the clusters share disks, its late writes slowed the other one.", s.Address, printable.Escape(s.Unflushed))
 		caveat(s.Stalls > 0, "%s acknowledged nothing in %d slice(s). Those were repeated, which favours it.", s.Address, s.Stalls)
 		caveat(s.Warmup.Capped, "%s was still improving at the end of its warm-up. Raise --warmup.", s.Address)
 		caveat(len(s.Slices[len(s.Slices)-1].OutOfSync) > 0, "%s had replicas that were not in sync, and did not wait for them.", s.Address)
-		caveat(s.Limit != nil && s.Limit.Cause == CauseClient, "This program limited the rate of %s, which can take more.", s.Address)
+		caveat(s.Limit != nil && s.Limit.Cause == CauseClient, "This program, or the machine that it runs on, limited the rate of %s.", s.Address)
 	}
 	caveat(c.Settings.Raw, "The batches have a fixed size. A real producer enlarges them while its broker is slow, which helps the slower cluster.")
 }

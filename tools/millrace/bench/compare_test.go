@@ -7,7 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -39,6 +41,7 @@ func TestAComparisonDecidesOnlyBeyondNoiseAndMargin(t *testing.T) {
 		{[]float64{100}, undecided, "Rate: undecided"},
 		{[]float64{104}, undecided, "Rate: undecided"},
 		{[]float64{150, 150, 150, 150, 95}, undecided, "0.95 to 1.50"},
+		{[]float64{500, 20}, undecided, "The slices of <a> range from 20 to 500 records/s."},
 		{[]float64{200, 200, 200, 200, 200, 200, 200, 200, 200, 50}, firstWins, "<a> takes 2.00 times as many records"},
 		{[]float64{20, 25}, secondWins, "b takes 4.44 times as many records (4.00 to 5.00)"},
 	} {
@@ -78,6 +81,34 @@ func TestAComparisonThatEndsEarlyLeavesNoTopic(t *testing.T) {
 			}
 			client.Close()
 		}
+	}
+}
+
+func TestAFlushReachesEveryPartitionAndRestoresThePromise(t *testing.T) {
+	c := broker(t)
+	o := options(c)
+	topics := newScratchTopics(&o, false, false)
+	must.Get(topics.renew(t.Context()))
+	var mu sync.Mutex
+	var steps []string
+	note := func(r kmsg.Request) (kmsg.Response, error, bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		switch r := r.(type) {
+		case *kmsg.IncrementalAlterConfigsRequest:
+			change := r.Resources[0].Configs[0]
+			steps = append(steps, change.Op.String()+" "+change.Name)
+		case *kmsg.ProduceRequest:
+			steps = append(steps, slices.Repeat([]string{"record"}, len(r.Topics[0].Partitions))...)
+		}
+		return nil, nil, false
+	}
+	c.Control(note)
+	must.OK(t, topics.flush(t.Context()))
+	mu.Lock()
+	defer mu.Unlock()
+	if got := strings.Join(steps, ", "); got != "SET flush.messages, record, record, record, DELETE flush.messages" {
+		t.Error(got)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,6 +38,9 @@ func newScratchTopics(o *Options, cache, flush bool) *scratchTopics {
 	}
 	if flush {
 		t.settings[config.FlushMessages] = new("1")
+	}
+	if o.Sample != nil && o.Sample.largest() > 1<<20 { // Kafka's default limit
+		t.settings[config.MaxMessageBytes] = new(strconv.Itoa(o.Sample.largest()))
 	}
 	return t
 }
@@ -72,6 +76,42 @@ func (t *scratchTopics) renew(ctx context.Context) (replicas int16, err error) {
 		return 0, fmt.Errorf("create topic %s: %w", t.o.Topic, err)
 	}
 	return replicas, nil
+}
+
+// settingDelay is the time that a changed setting gets to reach all brokers. Kafka responds when its controller has stored the change.
+const settingDelay = 300 * time.Millisecond
+
+// flush returns when the topic's records are on the disks. Kafka would write them up to half a minute later, during a slice of the other
+// cluster. It has no request for a flush, but with flush.messages=1 the next record of a partition causes one.
+func (t *scratchTopics) flush(ctx context.Context) error {
+	client, err := kgo.NewClient(append(t.o.seedOpts(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, topicWait)
+	defer cancel()
+	alter := func(change kadm.AlterConfig) error {
+		r, err := kadm.NewClient(client).AlterTopicConfigs(ctx, []kadm.AlterConfig{change}, t.o.Topic)
+		if err != nil || len(r) == 0 {
+			return err
+		}
+		return r[0].Err
+	}
+	if err := alter(kadm.AlterConfig{Op: kadm.SetConfig, Name: config.FlushMessages, Value: new("1")}); err != nil {
+		return err
+	}
+	pause(ctx, settingDelay)
+	var records []*kgo.Record
+	for p := range cmp.Or(t.o.Partitions, 1) {
+		records = append(records, &kgo.Record{Topic: t.o.Topic, Partition: p})
+	}
+	err = client.ProduceSync(ctx, records...).FirstErr()
+	if restored := alter(kadm.AlterConfig{Op: kadm.DeleteConfig, Name: config.FlushMessages}); restored != nil {
+		t.bytes = scratchBytesMax // the next slice must not have this topic's promise
+		return cmp.Or(err, restored)
+	}
+	return err
 }
 
 // remove deletes the topic, if there is one.

@@ -26,6 +26,14 @@ func (s *Sample) String() string {
 	return fmt.Sprintf("%s batch(es) of %s bytes on average", thousands(float64(len(s.batches))), thousands(float64(bytes)/float64(len(s.batches))))
 }
 
+// largest returns the size of the largest batch.
+func (s *Sample) largest() (bytes int) {
+	for _, b := range s.batches {
+		bytes = max(bytes, len(b.Data))
+	}
+	return bytes
+}
+
 // Save writes the batches to a new file, one after the other. Only its owner may read the file, because it has the users' records.
 func (s *Sample) Save(name string) error {
 	var data []byte

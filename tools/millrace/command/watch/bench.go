@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sys/unix"
 
 	"millrace/tools/millrace/bench"
 	"millrace/tools/millrace/cli"
@@ -141,6 +143,11 @@ func runBench(cmd *cobra.Command, c *connect.ClientOptions, o bench.Options, oth
 	}
 	if err := validate(); err != nil {
 		return cli.Usage(err)
+	}
+	for _, file := range []string{jsonFile, others.picture} { // a result must not be lost after minutes of load
+		if err := unix.Access(filepath.Dir(file), unix.W_OK); err != nil && file != "" && file != "-" && unix.Access(file, unix.W_OK) != nil {
+			return fmt.Errorf("%s cannot be written: %w", file, err)
+		}
 	}
 	if others.saveSample != "" {
 		return others.save(cmd, c, o)

@@ -98,6 +98,7 @@ func (c *Collector) take(stored []byte, h *batch.Header, from int64) error {
 	default:
 		b.Data, b.Span = c.compressor.compress(builder.Build(), h.Codec()), 0
 	}
+	batch.ClearForeignAttributes(b.Data) // for its new CRC, by which a saved sample is checked
 	c.Batches = append(c.Batches, b)
 	c.Room -= cap(b.Data) + bookkeeping
 	return nil

@@ -96,6 +96,11 @@ func TestCollectorTakesWhatAConsumerOfCommittedRecordsSees(t *testing.T) {
 	if got := strings.Join(valuesOf(t, c.Batches...), ""); got != "abcdefgh" || next != 17 || err != nil {
 		t.Fatalf("values %q, next offset %d, error %v", got, next, err)
 	}
+	for i, b := range c.Batches {
+		if _, err := batch.Validate(b.Data); err != nil {
+			t.Errorf("batch %d could not be loaded from a file: %v", i, err)
+		}
+	}
 	if !bytes.HasSuffix(c.Batches[len(c.Batches)-1].Data, appendTime[batch.HeaderSize:]) {
 		t.Error("a batch without gaps was compressed again")
 	}
