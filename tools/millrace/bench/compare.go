@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/internal/cadence"
 	"millrace/tools/millrace/bench/method"
 	"millrace/tools/millrace/internal/promise"
 )
@@ -129,16 +130,7 @@ func (p *contender) prepare(ctx context.Context) error {
 	if _, err := p.topics.renew(ctx); err != nil {
 		return err
 	}
-	pause(ctx, p.o.Duration) // the broker removes the old topic's files
-	return nil
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	return cadence.Sleep(ctx, p.o.Duration) // the broker removes the old topic's files
 }
 
 // slice runs the load once. A slice with a failed record is an error, because its rate says nothing.

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/config"
+	"millrace/internal/cadence"
 )
 
 // scratchBytesMax is the size from which a topic of a comparison is replaced. Retention would not bound it, because Kafka applies
@@ -101,7 +102,7 @@ func (t *scratchTopics) flush(ctx context.Context) error {
 	if err := alter(kadm.AlterConfig{Op: kadm.SetConfig, Name: config.FlushMessages, Value: new("1")}); err != nil {
 		return err
 	}
-	pause(ctx, settingDelay)
+	_ = cadence.Sleep(ctx, settingDelay) // after the end of ctx, the next requests fail too
 	var records []*kgo.Record
 	for p := range cmp.Or(t.o.Partitions, 1) {
 		records = append(records, &kgo.Record{Topic: t.o.Topic, Partition: p})
