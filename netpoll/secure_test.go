@@ -101,9 +101,15 @@ func TestKeyUpdates(t *testing.T) {
 // Answers to key updates take memory if the peer does not read them.
 func TestKeyUpdatesOfAPeerThatNeverReads(t *testing.T) {
 	var reasons closeReasons
-	s, addr := serveOn(t, Options{}, ListenOptions{TLS: testTLS}, &hooks{close: reasons.add})
+	// The server's buffer is made small, so that it fills soon. The peer's is left alone: if it shrank below the window that it
+	// has advertised, its kernel would drop segments with the acknowledgements in them, and both directions would stall.
+	small := func(c *Conn) {
+		if err := unix.SetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, 4096); err != nil {
+			t.Error(err)
+		}
+	}
+	s, addr := serveOn(t, Options{}, ListenOptions{TLS: testTLS}, &hooks{open: small, close: reasons.add})
 	f := forge(t, addr, tls.VersionTLS13)
-	_ = f.raw.(*net.TCPConn).SetReadBuffer(4096)
 	never := framed(make([]byte, 50<<20)) // a frame that does not end: its bytes count as progress of the connection
 	for at := 0; ; at++ {
 		var b []byte
