@@ -38,6 +38,13 @@ var lossCauses = []lossCause{
 		func(m match) bool { return m.Reads && m.Section != sectionCompaction },
 	},
 	{
+		"The volume's rate limits Millrace also with write caching, and Millrace writes the first WAL files of a load twice, which weighs much in a slice of seconds. " +
+			"Kafka's rate includes what waits in the page cache",
+		func(m match) bool {
+			return m.Section == sectionClientsOnVolume && m.promise != bothFlush && m.isBehind() && m.ratio(m.ours, m.theirs, "written").Median > 1
+		},
+	},
+	{
 		"Millrace takes records only [as fast as it writes them to the disk](#the-share-of-the-disks-rate), also with write caching, while Kafka fills the page cache",
 		func(m match) bool { return m.promise != bothFlush && len(m.DiskRates) > 0 && m.isBehind() },
 	},

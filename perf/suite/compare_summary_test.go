@@ -117,6 +117,16 @@ func TestThePageNamesEveryLossAndTheREADMETheWorst(t *testing.T) {
 		"from memory:\n  - A small application beside V-old1 on a cloud volume (V-old1): its median")
 }
 
+func TestALossOnAVolumeIsBlamedOnCopiesOnlyIfMillraceWroteMore(t *testing.T) {
+	for written, cause := range map[float64]string{1.15: "what waits in the page cache", 0.95: "not known"} {
+		d := inventedRun(t)
+		setSlices(d, "V-R-bulk", sysCached, "rate", 500)
+		setSlices(d, "V-R-bulk", sysCached, "written", written)
+		setSlices(d, "V-R-bulk", sysKafka1, "written", 1)
+		requireAll(t, d.section(), cause+":\n  - V-R-bulk on a cloud volume (V-R-bulk, both cache): Kafka is 2.0 times as fast.")
+	}
+}
+
 func TestTheREADMELeavesOutALoadWithoutAResult(t *testing.T) {
 	d := inventedRun(t)
 	d.Rows = slices.DeleteFunc(d.Rows, func(r *rowRecord) bool { return isReplicated(r.Section) })
