@@ -8,7 +8,7 @@ perf/compare.sh [KAFKA_HOME] [--rows LIST] [--out DIR] [--dir DIR] [more]
 Runs the same loads against Millrace and Apache Kafka, under equal promises: both flush before they acknowledge (D2 and K2), and both
 acknowledge from memory (cached and K1). D2 and K1 are the defaults of the two. Each system is warmed up until it has stopped improving,
 and then measured in short alternating slices. Further rows measure mirrors, several disks, tiered storage, failover and starts.
-KAFKA_HOME has Kafka's jars in libs/, as its download has; only rows with Kafka need it, and Java. A run takes less than two hours.
+KAFKA_HOME has Kafka's jars in libs/, as its download has; only rows with Kafka need it, and Java. A run takes two hours; give slow cores a larger --budget.
 The script writes perf/out/<time>/kafka.json after each row.
 
   --dry-run        print the rows and their times, and end
