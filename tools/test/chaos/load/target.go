@@ -64,8 +64,9 @@ func (t *Target) client(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.SeedBrokers(t.Seeds...), kgo.DisableClientMetrics(), kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(2 * time.Second),
 		// A broker that is killed right after it has accepted a connection looks like one that requires TLS.
 		kgo.AlwaysRetryEOF(),
-		// Each request in flight dials a silent node in turn, and a Metadata request waits behind them all.
-		kgo.DialTimeout(time.Second), kgo.RequestTimeoutOverhead(3 * time.Second),
+		// Each of five requests in flight dials a silent node twice, and a Metadata request waits behind them all. The client can
+		// choose that node for two Metadata requests in a row, so 26 such timeouts must fit into the pause that a silent node may cause.
+		kgo.DialTimeout(500 * time.Millisecond), kgo.RequestTimeoutOverhead(3 * time.Second),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(20*time.Millisecond<<min(tries, 6), 500*time.Millisecond) }),
 	}, opts...)...)
 }
