@@ -75,18 +75,36 @@ func (w world) getsLeader(known map[uint64]struct{}) bool {
 	return true
 }
 
+// reached is a state, and the schedule that leads to it.
+type reached struct {
+	world
+	by *move
+}
+
+// trail has the states along one schedule, from the first state on. A state with its metadata takes kilobytes, so the frontier
+// of a search has only schedules. Its neighbours share all but their last steps, which alone are taken again.
+type trail []reached
+
+// end makes t the trail of a schedule of the same length, and returns its last state.
+func (t trail) end(last *move) *reached {
+	end := &t[len(t)-1]
+	if end.by != last {
+		*end = reached{t[:len(t)-1].end(last.before).world, last}
+		if !end.take(*last) {
+			panic("a step of a schedule is not possible a second time")
+		}
+	}
+	return end
+}
+
 // explore visits every state of an instance, breadth first. It returns their number, and a shortest schedule that violates a property.
 func explore(in *instance) (states int, violation string) {
-	type reached struct {
-		world
-		by *move
-	}
 	first, w := newWorld(in), new(world)
 	seen, healing := map[uint64]struct{}{first.key(): {}}, map[uint64]struct{}{}
-	for frontier := []reached{{world: first}}; len(frontier) > 0; {
-		var next []reached
-		for i := range frontier {
-			from := &frontier[i]
+	for frontier, t := []*move{nil}, (trail{{world: first}}); len(frontier) > 0; t = append(t, reached{}) {
+		var next []*move
+		for _, last := range frontier {
+			from := t.end(last)
 			for m := range from.moves {
 				if *w = from.world; !w.take(m) {
 					continue
@@ -102,7 +120,7 @@ func explore(in *instance) (states int, violation string) {
 				if !w.getsLeader(healing) {
 					return len(seen), "RECOVERY: the partition gets no leader although all nodes return" + replay(in, by)
 				}
-				seen[key], next = struct{}{}, append(next, reached{*w, by})
+				seen[key], next = struct{}{}, append(next, by)
 			}
 		}
 		frontier = next
