@@ -78,6 +78,10 @@ func (c *Case) recover() Decision {
 		return Decision{Action: metadata.Lead, Broker: self}
 	}
 	winner := c.winner(self)
+	// Only the epochs of such a witness show whether the winner continues its log, so it must be the one that compares.
+	if witness := c.greatest(func(id int32) bool { return c.disputes(id, winner) && c.canLead(id) }); witness != metadata.NoBroker {
+		return Decision{Action: metadata.ElectAnother, Broker: witness}
+	}
 	var (
 		silent, ahead      []int32 // may have more than the winner; do have more, but cannot lead now
 		witnesses          int
@@ -87,7 +91,7 @@ func (c *Case) recover() Decision {
 	for i, id := range p.Replicas {
 		l := c.Logs[i]
 		switch more, known := c.exceeds(id, self); {
-		case more && !c.canLead(id) && (winner == self || order(l, c.log(winner)) > 0):
+		case more && !c.canLead(id) && (winner == self || order(l, c.log(winner)) > 0 || c.disputes(id, winner)):
 			ahead, committed = append(ahead, id), committed || known
 		case l == nil || l.starting:
 			if p.Eligible(id) || !c.coversOthers(winner) {

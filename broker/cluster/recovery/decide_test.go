@@ -14,6 +14,7 @@ type other struct {
 	silent, outside, inDoubt, committed bool
 	fenced, starting, follows, removed  bool // follows: it has not heard of the recovery, and may follow an earlier leader
 	late                                bool // it serves, and has not responded in time
+	newer                               bool // its further records are of a newer epoch
 }
 
 var (
@@ -40,6 +41,21 @@ func TestDecide(t *testing.T) {
 		{name: "a witness has as much", three: down, want: metadata.Lead, broker: 1},
 		{name: "a witness has more", two: other{more: 5}, three: down, want: metadata.ElectAnother, broker: 2},
 		{name: "the greatest log wins", two: other{more: 5}, three: other{more: 6, outside: true}, want: metadata.ElectAnother, broker: 3},
+		{name: "also with a newer epoch", three: other{more: 6, outside: true, newer: true}, want: metadata.ElectAnother, broker: 3},
+		{name: "but not over a witness with more", two: other{more: 5}, three: other{more: 6, outside: true, newer: true}, want: metadata.ElectAnother, broker: 2},
+		{
+			name: "whatever it knows to be committed", two: other{more: 5}, three: other{more: 2, outside: true, newer: true, committed: true},
+			want: metadata.ElectAnother, broker: 2,
+		},
+		{
+			name: "nor while that witness is fenced", two: other{more: 5, fenced: true}, three: other{more: 6, outside: true, newer: true},
+			want: metadata.WaitForWitness, broker: 1, nodes: []int32{2},
+		},
+		{
+			name: "nor by an accepted loss", inDoubt: true, two: other{more: 5, inDoubt: true}, three: other{more: 6, outside: true, newer: true},
+			want: metadata.ElectAnother, broker: 2,
+		},
+		{name: "between witnesses the epoch decides", two: other{more: 5}, three: other{more: 2, newer: true}, want: metadata.ElectAnother, broker: 3},
 		{name: "no witness responds", two: down, three: down, want: metadata.WaitForWitness, broker: 1, nodes: []int32{2, 3}},
 		{name: "a replica outside the ELR is no witness", two: down, three: other{outside: true}, want: metadata.WaitForWitness, broker: 1, nodes: []int32{2}},
 		{name: "nor is a process that has not registered", two: other{starting: true}, three: down, want: metadata.WaitForWitness, broker: 1, nodes: []int32{2, 3}},
@@ -131,6 +147,9 @@ func (o other) describe(img *metadata.Image, p *metadata.Partition, id int32) *L
 	}
 	l := history{[]int64{1, 0}, 0, 90, 100 + o.more}.log()
 	l.SharedEpoch, l.SharedEnd, l.InDoubt, l.starting = 1, l.End, o.inDoubt, o.starting
+	if o.newer {
+		l.Epoch, l.SharedEnd = 2, 100
+	}
 	if o.committed {
 		l.HighWatermark = l.End
 	}

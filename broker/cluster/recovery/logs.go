@@ -44,3 +44,11 @@ func (c *Case) exceeds(id, candidate int32) (more, committed bool) {
 	continues := shared == own.End && (l.SharedEpoch == own.Epoch || own.Epoch < 0 && own.End == 0)
 	return continues && l.Start >= own.Start, false
 }
+
+// disputes reports whether an eligible replica may have committed records that a winner from outside the ISR and ELR lacks. Both exceed
+// the candidate, and the winner's greater epoch says nothing about the offsets beyond the candidate's end.
+func (c *Case) disputes(id, winner int32) bool {
+	p := c.Partition
+	more, _ := c.exceeds(id, p.Elected())
+	return more && p.Eligible(id) && !p.Eligible(winner) && c.log(id).Epoch < c.log(winner).Epoch
+}

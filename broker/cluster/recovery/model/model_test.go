@@ -33,6 +33,7 @@ var big = map[string]instance{
 	"two nodes are cut off":        {level: newest, minISR: 2, budget: budget{records: 2, crashes: 1, lostWrites: 1, cuts: 2}},
 	"caching and a stale leader":   {level: newest, minISR: 1, caching: true, budget: budget{records: 2, crashes: 2, cuts: 1}},
 	"caching and moves":            {level: newest, minISR: 1, caching: true, budget: budget{records: 1, crashes: 3, moves: 1, commands: 1}},
+	"caching and a hand-over":      {level: newest, minISR: 2, caching: true, budget: budget{records: 2, crashes: 3, handOvers: 1}},
 	"stale leaders and finalize":   {level: before, minISR: 1, budget: budget{records: 2, crashes: 2, cuts: 1, finalizes: 1}},
 	"before the ELR was kept":      {level: metadata.WitnessLevel - 1, minISR: 2, budget: budget{records: 2, crashes: 4}},
 }

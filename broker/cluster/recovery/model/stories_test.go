@@ -26,3 +26,30 @@ func TestWinnerFollowsNoEarlierLeader(t *testing.T) {
 		t.Error(why)
 	}
 }
+
+// TestTailOfAReplacedLeaderBeatsNoWitness plays schedules that only large instances reach. Node 2 has a record of a newer epoch in place
+// of the acknowledged one. The candidate has lost that one, so the logs of both other nodes continue its own.
+func TestTailOfAReplacedLeaderBeatsNoWitness(t *testing.T) {
+	const idle, inDoubt, withoutCache = 0, 1, 2 // the variants of a crash
+	for name, c := range map[string]struct {
+		caching                  bool
+		candidate, witness, lost int32
+	}{
+		"a disk loses a write":       {false, idle, idle, 1},
+		"the candidate is in doubt":  {true, withoutCache, idle, 0},
+		"all witnesses are in doubt": {true, withoutCache, inDoubt, 0},
+	} {
+		for _, level := range []uint16{before, newest} {
+			w := newWorld(&instance{level: level, minISR: 2, caching: c.caching, budget: budget{records: 2, crashes: 3, lostWrites: 1, handOvers: 1}})
+			if !(w.write(0, 0) && w.stream(0, 1) && w.handOver(2, 0) && w.write(2, 0) && w.crash(2, idle) && w.start(2, 0) && w.expel(0, 2) &&
+				w.commit(0, 0) && w.crash(0, c.candidate) && w.crash(1, c.witness) && w.start(0, c.lost) && w.start(1, 0) && w.recovers(0)) {
+				t.Fatalf("%s, level %d: the story does not reach its recovery: %v", name, level, &w)
+			}
+			for !w.hasLeader() && w.heal() {
+			}
+			if why := w.unsafe(); why != "" || !w.hasLeader() || w.acked == 0 {
+				t.Errorf("%s, level %d: %q in %v", name, level, why, &w)
+			}
+		}
+	}
+}
