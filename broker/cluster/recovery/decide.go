@@ -77,10 +77,10 @@ func (c *Case) recover() Decision {
 	if c.Verified {
 		return Decision{Action: metadata.Lead, Broker: self}
 	}
-	winner := c.winner(self)
-	// Only the epochs of such a witness show whether the winner continues its log, so it must be the one that compares.
-	if witness := c.greatest(func(id int32) bool { return c.disputes(id, winner) && c.canLead(id) }); witness != metadata.NoBroker {
-		return Decision{Action: metadata.ElectAnother, Broker: witness}
+	winner := c.winner(self, c.canLead)
+	disputed := slices.ContainsFunc(p.Replicas, func(id int32) bool { return c.disputes(id, winner) && c.canLead(id) })
+	if disputed {
+		winner = c.winner(self, func(id int32) bool { return p.Eligible(id) && c.canLead(id) })
 	}
 	var (
 		silent, ahead      []int32 // may have more than the winner; do have more, but cannot lead now
@@ -114,7 +114,8 @@ func (c *Case) recover() Decision {
 		return Decision{Action: metadata.WaitForCommitted, Broker: self, Nodes: ahead}
 	case c.Urgency == InTime && len(awaited) > 0:
 		return Decision{Action: metadata.WaitForWitness, Broker: self, Nodes: awaited}
-	case !certain:
+	// After a dispute the winner compares the logs again before a loss is accepted. Below that level it might lead without doing so.
+	case !certain && (!disputed || c.Image.Level < metadata.RecoveryLevel):
 		return c.acceptLoss(winner, missing, start)
 	case committed:
 		return Decision{Action: metadata.ElectUncleanly, Broker: winner, Nodes: missing}
@@ -125,11 +126,11 @@ func (c *Case) recover() Decision {
 	}
 }
 
-// winner returns the greatest of the logs that exceed the candidate's and can lead now, or the candidate.
-func (c *Case) winner(candidate int32) int32 {
+// winner returns the greatest among some logs that exceeds the candidate's, or the candidate.
+func (c *Case) winner(candidate int32, among func(id int32) bool) int32 {
 	winner := candidate
 	for i, id := range c.Partition.Replicas {
-		if more, _ := c.exceeds(id, candidate); more && c.canLead(id) && (winner == candidate || order(c.Logs[i], c.log(winner)) > 0) {
+		if more, _ := c.exceeds(id, candidate); more && among(id) && (winner == candidate || order(c.Logs[i], c.log(winner)) > 0) {
 			winner = id
 		}
 	}

@@ -55,6 +55,10 @@ func TestDecide(t *testing.T) {
 			name: "nor by an accepted loss", inDoubt: true, two: other{more: 5, inDoubt: true}, three: other{more: 6, outside: true, newer: true},
 			want: metadata.ElectAnother, broker: 2,
 		},
+		{
+			name: "below the level, that witness leads", inDoubt: true, two: other{more: 5, inDoubt: true}, three: other{more: 6, outside: true, newer: true},
+			level: metadata.RecoveryLevel - 1, want: metadata.AcceptLoss, broker: 2,
+		},
 		{name: "between witnesses the epoch decides", two: other{more: 5}, three: other{more: 2, newer: true}, want: metadata.ElectAnother, broker: 3},
 		{name: "no witness responds", two: down, three: down, want: metadata.WaitForWitness, broker: 1, nodes: []int32{2, 3}},
 		{name: "a replica outside the ELR is no witness", two: down, three: other{outside: true}, want: metadata.WaitForWitness, broker: 1, nodes: []int32{2}},
@@ -129,6 +133,22 @@ func TestDecide(t *testing.T) {
 		}
 		if got := Decide(&c); got.Action != row.want || got.Broker != row.broker || !slices.Equal(got.Nodes, row.nodes) {
 			t.Errorf("%s: %+v, want action %d for node %d with %v", row.name, got, row.want, row.broker, row.nodes)
+		}
+	}
+}
+
+// TestDisputeEndsNoWait: node 2 disputes node 3, and all witnesses are in doubt. Node 4 is eligible and down.
+func TestDisputeEndsNoWait(t *testing.T) {
+	for _, level := range []uint16{metadata.RecoveryLevel - 1, metadata.MaxLevel} {
+		img := *testimage.New(t).Image
+		img.Level, img.Brokers[4] = level, img.Brokers[3]
+		p := &metadata.Partition{Replicas: []int32{1, 2, 3, 4}, ELR: []int32{1}, Leader: metadata.NoLeader, LeaderEpoch: 5, Recovery: &metadata.Recovery{Candidate: 1}}
+		own := history{[]int64{1, 0}, 0, 90, 100}
+		logs := []*Log{own.log(), other{more: 5, inDoubt: true}.describe(&img, p, 2), other{more: 6, outside: true, newer: true}.describe(&img, p, 3), down.describe(&img, p, 4)}
+		logs[0].InDoubt = true
+		got := Decide(&Case{Image: &img, Partition: p, Logs: logs, Urgency: Overdue, EpochEnds: own.ends})
+		if got.Action != metadata.WaitForCached || !slices.Equal(got.Nodes, []int32{4}) {
+			t.Errorf("level %d: %+v", level, got)
 		}
 	}
 }

@@ -46,9 +46,11 @@ func (c *Case) exceeds(id, candidate int32) (more, committed bool) {
 }
 
 // disputes reports whether an eligible replica may have committed records that a winner from outside the ISR and ELR lacks. Both exceed
-// the candidate, and the winner's greater epoch says nothing about the offsets beyond the candidate's end.
+// the candidate. The winner's greater epoch proves nothing, and it has told only where the candidate's last epoch ends in its log.
 func (c *Case) disputes(id, winner int32) bool {
-	p := c.Partition
-	more, _ := c.exceeds(id, p.Elected())
-	return more && p.Eligible(id) && !p.Eligible(winner) && c.log(id).Epoch < c.log(winner).Epoch
+	p, l, won := c.Partition, c.log(id), c.log(winner)
+	if more, _ := c.exceeds(id, p.Elected()); !more || !p.Eligible(id) || p.Eligible(winner) {
+		return false
+	}
+	return l.Epoch < won.Epoch && (won.SharedEpoch != l.Epoch || won.SharedEnd < l.End)
 }
