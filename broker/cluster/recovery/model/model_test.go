@@ -9,7 +9,7 @@ import (
 	"millrace/raft/metadata"
 )
 
-var large = flag.Bool("model.large", false, "explore the large instances too, which takes many minutes and some gigabytes")
+var large = flag.Bool("model.large", false, "explore the large instances too, which takes over an hour and several gigabytes")
 
 const (
 	newest = metadata.MaxLevel

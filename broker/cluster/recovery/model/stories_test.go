@@ -63,10 +63,15 @@ func TestWitnessInDoubtLeadsOnlyAfterAVerdict(t *testing.T) {
 		kept  set
 	}{{newest, 2, 0b111}, {newest, 3, 0b111}, {before, 2, 0b111}, {before, 3, 0b011}} {
 		w := newWorld(&instance{level: c.level, minISR: 2, caching: true, budget: budget{records: 3, crashes: 2, cuts: 1, handOvers: 1}})
-		spread := func(leader int32) bool {
-			return w.write(leader, 0) && w.stream(leader, (leader+1)%nodes) && w.stream(leader, (leader+2)%nodes) && w.commit(leader, 0)
+		spread := func(leader int32, records int) bool {
+			for range records {
+				if !(w.write(leader, 0) && w.stream(leader, (leader+1)%nodes) && w.stream(leader, (leader+2)%nodes)) {
+					return false
+				}
+			}
+			return w.commit(leader, 0)
 		}
-		if !(spread(0) && spread(0) && w.handOver(1, 0) && spread(1) && w.expel(1, 2) && w.crash(0, 3) && w.start(0, 0) && w.stream(1, 0) &&
+		if !(spread(0, 2) && w.handOver(1, 0) && spread(1, 1) && w.expel(1, 2) && w.crash(0, 3) && w.start(0, 0) && w.stream(1, 0) &&
 			w.cutOff(0, 0) && w.fence(0, 0) && w.crash(1, c.lost+1) && w.start(1, 0) && w.recovers(1)) {
 			t.Fatalf("%+v: the story does not reach its recovery: %v", c, &w)
 		}
