@@ -9,7 +9,7 @@ import (
 	"millrace/raft/metadata"
 )
 
-var large = flag.Bool("model.large", false, "explore the large instances too, which takes over an hour and several gigabytes")
+var large = flag.Bool("model.large", false, "explore the large instances too, which takes over an hour and more than 12 GB")
 
 const (
 	newest = metadata.MaxLevel
